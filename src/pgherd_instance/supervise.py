@@ -9,7 +9,8 @@ that nothing is left.
 * HUP reaches Patroni as HUP (reload), and so does a changed certificate.
 * When Patroni dies by itself, the postmaster is ended at once (``postmaster``), then everything else, and this process
   ends with Patroni's status, so that the node starts the pod anew.
-* When Patroni stands still and its primary could soon have a rival, the same happens (``watchdog``).
+* If Patroni hangs until its leader lock is about to expire, all processes are stopped in the same way. ``watchdog``
+  decides if the container exits or starts them again itself.
 * USR1 starts everything anew: Patroni and PostgreSQL end in order, and this process turns into the pod's main program
   again, with the environment that the pod was given. So does a Patroni whose data are not those that the store names
   (``upgrade``). The container goes on, so no back-off of the node keeps clients waiting.
@@ -49,6 +50,8 @@ LOOK_AT_CERTIFICATES = 10.0
 # How long a primary may go on after its deadline when the whole machine was suspended: the kernel's timers stood still.
 LOOK_AT_DEADLINE = 1.0
 LAST_BREATH = 10.0
+HUNG = -1
+"""Stands for the exit status of a Patroni that the watchdog killed."""
 
 
 class Helper(Protocol):
@@ -86,6 +89,11 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
     patroni.returncode = status
     _end_the_rest(data, gently=gently or status == anew.OTHER_DATA)
+    if status == HUNG:
+        if given and watchdog.restart_may_be_delayed():
+            logger.warning("starting Patroni again in this container, because Kubernetes could delay a new container")
+            anew.start(given, other_data=False)
+        return 128 + signal.SIGKILL
     if given and status in (anew.OTHER_DATA, anew.ASKED_FOR):
         anew.start(given, other_data=status == anew.OTHER_DATA)
     return 0 if gently and status in (0, 128 + signal.SIGTERM) else status or 1
@@ -113,7 +121,8 @@ def _wait(
         if time_left <= 0:
             logger.error("Patroni did not renew the leader lock in time; PostgreSQL ends before another member leads")
             os.kill(patroni, signal.SIGKILL)
-            return 128 + signal.SIGKILL, False
+            is_stopping = asked and not starts_anew
+            return 128 + signal.SIGKILL if is_stopping else HUNG, False
         for helper in () if asked else helpers:
             helper.look()
         number = signals.wait(LOOK_AT_CERTIFICATES if time_left == watchdog.NEVER else min(time_left, LOOK_AT_DEADLINE))
@@ -174,7 +183,8 @@ def _end_the_rest(data: Path, *, gently: bool) -> None:
         for pid in children:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        signals.wait(0.2)
+        # Only this signal: a request to stop must stay pending for a main program that starts again.
+        signal.sigtimedwait({signal.SIGCHLD}, 0.2)
         _reap(0)
         if time.monotonic() > deadline:
             # A process in uninterruptible sleep can't be ended by anyone; the node sees it.

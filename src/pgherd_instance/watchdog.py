@@ -18,8 +18,12 @@ How it knows the moment:
 * The clock is the one that goes on while the machine is suspended. When a whole pod or machine stood still, the
   supervisor wakes up together with PostgreSQL and looks at that clock first.
 
-What then happens: Patroni is killed before PostgreSQL is ended, so that it cannot start it again. The container ends
-and is started anew, and the member joins whoever leads.
+At the deadline, Patroni is killed first, so that it cannot start PostgreSQL again. Then the container exits. This
+proves to the operator that the primary is dead, and a synchronous standby takes over at once.
+
+A container that started less than ten minutes ago does not exit, but starts its programs again. Kubernetes could delay
+its restart by up to five minutes (``CrashLoopBackOff``). If no replica is synchronous at that time, only this member
+may become the primary, and the cluster would be down for the whole delay.
 
 The two processes share eight bytes of memory: the moment at which the primary has to end. The supervisor imports this
 module, so it imports little.
@@ -35,12 +39,22 @@ import time
 VARIABLE = "PGHERD_WATCHDOG"
 """The environment variable that tells Patroni the file descriptor."""
 NEVER = math.inf
+BACK_OFF_RESET = 600.0
+"""Seconds that a container must run until the kubelet forgets its earlier restarts."""
 _MOMENT = struct.Struct("d")
 
 
 def now() -> float:
     """Seconds; also counts the time during which the machine was suspended, and is never set."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def restart_may_be_delayed() -> bool:
+    """Return True if the kubelet may wait before it restarts the container of this main process."""
+    with open("/proc/self/stat") as stat:
+        # Field 22 of proc_pid_stat(5). Unlike a variable, it survives exec.
+        started = int(stat.read().rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
+    return now() - started < BACK_OFF_RESET
 
 
 class Deadline:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import json
 import math
 import os
@@ -143,13 +144,12 @@ def test_patroni_of_the_primary_stands_still(pods: Pods) -> None:
 
     primary.sql("CREATE TABLE written (id int)")
     wait("the table is everywhere", lambda: replica.sql("SELECT count(*) FROM written") == "0", replica)
-    with writing(primary, replica) as (before, after):
+    with writing(primary, replica) as (before, after), primary.data.with_name("in-use").open() as volume:
         wait("writes", lambda: before.accepted, primary)
         os.kill(patroni_process(primary), signal.SIGSTOP)
+        # The lock of the volume keeps the member from starting again, as a stalled disk would.
+        fcntl.flock(volume, fcntl.LOCK_EX)
         wait("the replica leads", lambda: after.accepted, replica)
-        assert primary.ended() == 128 + signal.SIGKILL
+        assert primary.processes() == {primary.process.pid}, "the container stays, so no back-off delays the member"
     assert before.accepted[-1][1] < after.accepted[0][1]
-    assert primary.processes() == set()
-
-    primary.start()
     wait("the old primary follows", primary.is_streaming, primary)
