@@ -17,7 +17,7 @@ from localkube import errors, protobuf, selectors
 from localkube.api import Object, Status
 from localkube.registry import Kind, Registry
 from localkube.schema import Node
-from localkube.writing import Call
+from localkube.write_steps import Call
 
 VERBS = {"GET": "get", "POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete", "HEAD": "get"}
 UNSERVED = {

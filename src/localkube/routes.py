@@ -19,16 +19,16 @@ from aiohttp import web
 
 from localkube import discovery, errors, openapi, patches, streams
 from localkube.accounts import ADMINISTRATOR, Accounts, peer_uid
-from localkube.answers import JSON, answer, deletion, failure, later, warnings
 from localkube.api import Node, Object, Status
 from localkube.audit import Asked, AuditLog
 from localkube.faults import Faults, Rule
 from localkube.request import Target, body, call_of, parse, revision_of
+from localkube.responses import JSON, answer, deletion, failure, later, warnings
 from localkube.store import Stored
 from localkube.table import table
 from localkube.validation import Cause, invalid
 from localkube.verbs import Verbs
-from localkube.watching import Watch
+from localkube.watch_stream import Watch
 
 log = logging.getLogger(__name__)
 RETURNS_DELETED = {

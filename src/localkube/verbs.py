@@ -11,17 +11,17 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from localkube import admission, errors, writing
+from localkube import admission, errors, write_steps
 from localkube import apply as ssa
-from localkube.addressing import Addressing
+from localkube.allocator import Addressing
 from localkube.api import Object, Status
 from localkube.names import generated
 from localkube.patches import merge
-from localkube.reading import Reading
+from localkube.read_verbs import Reading
 from localkube.registry import Kind, Registry
 from localkube.store import Key, Store, Stored, clone
 from localkube.validation import Cause, invalid
-from localkube.writing import Call
+from localkube.write_steps import Call
 
 CALL = Call(validation="Ignore")
 Names = list[str]
@@ -56,7 +56,7 @@ class Verbs(Reading):
 
     def create(self, resource: str, obj: Object, *, call: Call = CALL) -> Object:
         kind = self.kind(resource, call.version)
-        obj = writing.decode(kind, obj, call)
+        obj = write_steps.decode(kind, obj, call)
         metadata = obj["metadata"] = dict(obj["metadata"])
         if metadata.get("resourceVersion"):
             raise Status(500, "", "resourceVersion should not be set on objects to be created")
@@ -71,9 +71,9 @@ class Verbs(Reading):
             raise invalid(kind.kind, kind.group, "", [Cause("metadata.name", text)])
         key = self._key(kind, metadata)
         self._check_namespace(kind, key)
-        writing.born(kind, obj)
-        writing.complete(kind, obj, new=True)
-        writing.check(kind, obj, None)
+        write_steps.born(kind, obj)
+        write_steps.complete(kind, obj, new=True)
+        write_steps.check(kind, obj, None)
         if self.store.get(kind.resource, key) is not None:
             raise errors.exists(kind, key[1])
         if kind.resource == CRDS:
@@ -107,7 +107,7 @@ class Verbs(Reading):
 
     def update(self, resource: str, obj: Object, *, subresource: str = "", call: Call = CALL) -> Object:
         kind = self.kind(resource, call.version)
-        new = writing.decode(kind, obj, call)
+        new = write_steps.decode(kind, obj, call)
         metadata = new["metadata"] = dict(new["metadata"])
         key = self._key(kind, metadata)
         old = self.read(kind, *key)
@@ -132,7 +132,7 @@ class Verbs(Reading):
         changed = change(present)
         if changed == present:
             return self._shown(kind, old)
-        new = writing.decode_patched(kind, changed, call)
+        new = write_steps.decode_patched(kind, changed, call)
         for name, mine in (("name", key[1]), ("namespace", key[0])):
             if (new["metadata"].get(name) or "") != mine:
                 text = f"the {name} of the object ({new['metadata'].get(name)}) does not match the {name} on the URL"
@@ -149,7 +149,7 @@ class Verbs(Reading):
             raise errors.bad_request("metadata.managedFields must be nil")
         if metadata.get("name") != key[1] or metadata.get("namespace", key[0]) != key[0]:
             raise errors.bad_request("the name or namespace of the object does not match the URL")
-        config = writing.decode_applied(kind, config, call)
+        config = write_steps.decode_applied(kind, config, call)
         config["metadata"] = {**config["metadata"]} | ({"namespace": key[0]} if kind.namespaced else {})
         old = self.store.get(kind.resource, key)
         if old is None and subresource:
@@ -159,7 +159,7 @@ class Verbs(Reading):
         who = ssa.Manager("Apply", call.manager, kind.api_version, subresource)
         before = ssa.decode(live["metadata"].get("managedFields") or ())
         done = ssa.apply(kind.node, live, config, before, who, force=call.force)
-        stamp = writing.now()
+        stamp = write_steps.now()
         managers = {m: o if o.time else ssa.Owned(o.fields, stamp) for m, o in done.managers.items()}
         if old is None:
             if uid := config["metadata"].get("uid"):
@@ -187,12 +187,12 @@ class Verbs(Reading):
             text = f"Precondition failed: UID in precondition: {metadata['uid']}, UID in object meta: {uid}"
             raise errors.conflict(kind, name, text)
         claimed = metadata.get("managedFields")
-        new = clone(writing.carry(kind, old.obj, new, subresource))
-        writing.complete(kind, new, new=False)
+        new = clone(write_steps.carry(kind, old.obj, new, subresource))
+        write_steps.complete(kind, new, new=False)
         if kind.resource == "services":
             self.addressing.complete(new, dry_run=call.dry_run)
-        writing.check(kind, new, old.obj)
-        if kind.generated and writing.desired(kind, new) != writing.desired(
+        write_steps.check(kind, new, old.obj)
+        if kind.generated and write_steps.desired(kind, new) != write_steps.desired(
             kind, old.obj | {"apiVersion": new["apiVersion"]}
         ):
             new["metadata"]["generation"] = old.obj["metadata"].get("generation", 0) + 1
@@ -200,7 +200,7 @@ class Verbs(Reading):
             managers = self._ownership(kind, old, new, subresource, call, claimed)
         ssa.record(new["metadata"], managers)
         new["metadata"].pop("resourceVersion", None)
-        if writing.same(old.obj, new):
+        if write_steps.same(old.obj, new):
             return self._shown(kind, old)
         key = (old.obj["metadata"].get("namespace", ""), name)
         if self._finished(kind, old.obj, new):
@@ -217,7 +217,7 @@ class Verbs(Reading):
         before = ssa.decode(claimed if claimed else old.obj["metadata"].get("managedFields") or ())
         who = ssa.Manager("Update", call.manager, kind.api_version, subresource)
         change = ssa.Difference.of(kind.node, old.obj, new, subresource)
-        return ssa.updated(before, who, change, writing.now())
+        return ssa.updated(before, who, change, write_steps.now())
 
     def _write(self, kind: Kind, key: Key, obj: Object, call: Call) -> Object:
         first = self.registry.stored(kind.resource)

@@ -35,8 +35,8 @@ from pgherd.facts.secret import Secret
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, connect
+from pgherd.kube.election import Election, LeaseSettings, lease_name
 from pgherd.kube.events import Recorder
-from pgherd.kube.fencing import Election, LeaseSettings, lease_name
 from pgherd.kube.queue import Queue, work
 from pgherd.kube.resources import CHILDREN, LOGIN_REQUESTS, NODES, OPTIONAL, POSTGRESQLS
 from pgherd.observe.children import on_request

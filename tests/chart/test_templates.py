@@ -21,7 +21,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.api.crd import crds
-from pgherd.kube.fencing import lease_name
+from pgherd.kube.election import lease_name
 from rights import granted
 
 WATCHED = "configuration.kubernetes.watched_namespace"

@@ -22,7 +22,7 @@ async def test_a_reading_command_imports_nothing_heavy(server: Server, words: li
     await server.kube.create(POSTGRESQLS, manifest)
     out, imported = await run(words, PGHERD_HOME=str(server.home), KUBECONFIG=str(server.kubeconfig))
     assert "acid-minimal-cluster" in out or "server:" in out
-    assert "pgherd.kube.reading" in imported
+    assert "pgherd.kube.plain_connection" in imported
     assert sorted(imported & HEAVY) == []
 
 

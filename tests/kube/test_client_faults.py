@@ -12,7 +12,7 @@ import pytest
 from kube.conftest import Server, new_namespace
 from kube.manifests import config_map
 from pgherd.errors import Conflict, Gone, KubernetesError, Overloaded, Unreachable
-from pgherd.kube.answers import refusal
+from pgherd.kube.api_errors import refusal
 from pgherd.kube.budget import Budget
 from pgherd.kube.client import Kube, Selection, connect
 from pgherd.kube.connection import Connection

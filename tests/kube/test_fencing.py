@@ -14,8 +14,8 @@ from kube.conftest import Server, new_namespace, somebody_patches, until
 from kube.manifests import config_map
 from pgherd.errors import Fenced
 from pgherd.kube.client import Kube
+from pgherd.kube.election import PATIENCE, Election, LeaseSettings, own_identity
 from pgherd.kube.fence import Fence
-from pgherd.kube.fencing import PATIENCE, Election, LeaseSettings, own_identity
 from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
 
@@ -23,7 +23,7 @@ SHORT = {"duration": 4.0, "renew": 2.5, "retry": 0.2}
 PROCESS = f"""
 import asyncio, sys
 from pgherd.kube.client import connect
-from pgherd.kube.fencing import Election, LeaseSettings
+from pgherd.kube.election import Election, LeaseSettings
 
 async def work():
     print("leads", flush=True)

@@ -20,8 +20,8 @@ from pgherd.errors import Forbidden, NotFound, Unreachable
 from pgherd.kube import credentials
 from pgherd.kube.client import connect
 from pgherd.kube.kubeconfig import plain_access
+from pgherd.kube.plain_connection import reader
 from pgherd.kube.reader import Selection
-from pgherd.kube.reading import reader
 from pgherd.kube.resources import CONFIG_MAPS, NAMESPACES
 
 Change = Callable[[dict[str, Any], dict[str, Any]], object]

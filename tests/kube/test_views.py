@@ -17,7 +17,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import StatefulSet
-from pgherd.kube import answers, views
+from pgherd.kube import api_errors, views
 from pgherd.kube.resources import PODS, RESOURCES
 
 
@@ -130,7 +130,7 @@ def test_versions_are_numbers_and_anything_else_is_none() -> None:
 )
 def test_refusals_by_code_and_reason(code: int, reason: str, expected: type[KubernetesError]) -> None:
     status = {"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": "because"}
-    error = answers.refusal("get Pod a/b", code, encoded(status), {})
+    error = api_errors.refusal("get Pod a/b", code, encoded(status), {})
     assert type(error) is expected
     assert str(error) == f"get Pod a/b: because ({code})"
     assert (error.code, error.reason, error.retry_after) == (code, reason, None)
@@ -139,11 +139,11 @@ def test_refusals_by_code_and_reason(code: int, reason: str, expected: type[Kube
 def test_a_version_of_another_history_reads_as_gone() -> None:
     causes = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     status = {"code": 504, "reason": "Timeout", "message": "Too large", "details": {"causes": causes}}
-    assert type(answers.refusal("list pods", 504, encoded(status), {})) is Gone
+    assert type(api_errors.refusal("list pods", 504, encoded(status), {})) is Gone
 
 
 def test_what_stands_in_front_of_a_server_may_answer_anything() -> None:
-    error = answers.refusal("list pods", 502, b"<html>Bad gateway</html>" + b"x" * 1000, {})
+    error = api_errors.refusal("list pods", 502, b"<html>Bad gateway</html>" + b"x" * 1000, {})
     assert type(error) is Overloaded
     assert "<html>Bad gateway</html>" in str(error)
     assert len(str(error)) < 300
@@ -151,7 +151,7 @@ def test_what_stands_in_front_of_a_server_may_answer_anything() -> None:
 
 def test_retry_after_is_a_number_a_date_or_in_the_status() -> None:
     def seconds(value: str, body: bytes = b"{}") -> float | None:
-        return answers.refusal("list pods", 429, body, {"Retry-After": value} if value else {}).retry_after
+        return api_errors.refusal("list pods", 429, body, {"Retry-After": value} if value else {}).retry_after
 
     assert seconds("7") == 7
     assert seconds("Wed, 21 Oct 2015 07:28:00 GMT") == 0

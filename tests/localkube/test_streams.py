@@ -16,7 +16,7 @@ from localkube.api import Exec, LogOptions, Object, Status
 from localkube.cluster import Cluster
 from pgherd.errors import Unreachable
 from pgherd.kube.client import Kube, connect
-from pgherd.kube.forwarding import forward
+from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from kubeservers import KubeServer
-from localkube import watching
+from localkube import watch_stream
 from localkube.faults import Faults
 from localkube.registry import Registry
 from localkube.request import Target
@@ -126,7 +126,7 @@ def test_a_deleted_crd_takes_its_objects_along(kube: KubeServer, namespace: str,
 
 async def test_a_bookmark_is_not_later_than_what_was_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A change that comes while events are sent is told to whoever goes on from the bookmark."""
-    monkeypatch.setattr(watching, "BOOKMARK_SECONDS", 0.0)
+    monkeypatch.setattr(watch_stream, "BOOKMARK_SECONDS", 0.0)
     store = Store(tmp_path / "objects")
 
     def write(name: str) -> int:
@@ -138,7 +138,7 @@ async def test_a_bookmark_is_not_later_than_what_was_told(tmp_path: Path, monkey
     (kind,) = (kind for kind in Registry().all() if kind.resource == "configmaps")
     query = {"resourceVersion": str(write("before")), "allowWatchBookmarks": "true", "timeoutSeconds": "60"}
     target = Target(kind, "watch", "ns", "", "", query)
-    lines = watching.Watch(store, target, Faults(), lambda stored: json.dumps(stored.obj).encode()).lines()
+    lines = watch_stream.Watch(store, target, Faults(), lambda stored: json.dumps(stored.obj).encode()).lines()
     write("told")
     assert json.loads(await anext(lines))["object"]["metadata"]["name"] == "told"
     later = write("later")

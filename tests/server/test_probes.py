@@ -6,7 +6,7 @@ from copy import deepcopy
 
 import pytest
 
-import localkube.watching
+import localkube.watch_stream
 from event_streams import EVENT_STREAMS
 from server.conftest import NAMESPACE, RESOURCES, World, until
 
@@ -29,7 +29,7 @@ async def test_it_lives_before_it_is_ready_and_is_ready_when_all_is_listed(world
 
 async def test_it_is_dead_while_the_api_server_is_silent(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     """The server's own interval is a minute; with a shorter one the same is seen in seconds."""
-    monkeypatch.setattr(localkube.watching, "BOOKMARK_SECONDS", 0.2)
+    monkeypatch.setattr(localkube.watch_stream, "BOOKMARK_SECONDS", 0.2)
     async with world.serving(PGHERD_SILENCE="4") as operator:
         await until(lambda: operator.says("/readyz", 200), "it is ready")
         await until(lambda: operator.says("/healthz", 200), "it lives")

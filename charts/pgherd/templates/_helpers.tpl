@@ -72,7 +72,7 @@ helm.sh/resource-policy: keep
 {{- if .Values.controllerID.create }}{{ default (include "pgherd.fullname" .) .Values.controllerID.name }}{{ end -}}
 {{- end -}}
 
-{{/* As lease_name in src/pgherd/kube/fencing.py: one leader for each controller id. */}}
+{{/* As lease_name in src/pgherd/kube/election.py: one leader for each controller id. */}}
 {{- define "pgherd.leaseName" -}}
 {{- $tail := mustRegexReplaceAll "[^a-z0-9.]+" (include "pgherd.controllerID" . | lower) "-" | trimAll "-." -}}
 {{- if $tail }}{{ printf "pgherd-%s" $tail }}{{ else }}pgherd{{ end -}}

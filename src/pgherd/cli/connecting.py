@@ -19,7 +19,7 @@ from pgherd.inspection.connection_strings import connection_strings
 from pgherd.inspection.members import Members, look
 from pgherd.inspection.overview import find
 from pgherd.inspection.session import Session
-from pgherd.kube.forwarding import forward
+from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS, SERVICES
 
 PORT = 5432

@@ -106,7 +106,7 @@ class Invocation:
     @asynccontextmanager
     async def reading(self) -> AsyncIterator[ReadingSession]:
         """The same for a command that only reads: it need not import what writes."""
-        from pgherd.kube.reading import reader
+        from pgherd.kube.plain_connection import reader
 
         async with reader(self.chosen, self.context) as (kube, namespace):
             with self._with_cure():

@@ -15,8 +15,8 @@ from pgherd.errors import PgherdError
 from pgherd.inspection.members import CONTAINER, look, readable
 from pgherd.inspection.queries import conninfo, rows
 from pgherd.inspection.session import Session
+from pgherd.kube.exec_pipe import End, pipe
 from pgherd.kube.execute import Command, execute
-from pgherd.kube.piping import End, pipe
 from pgherd.kube.resources import PODS
 
 PATIENCE = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"

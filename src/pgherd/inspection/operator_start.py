@@ -44,7 +44,7 @@ async def start_of_operator(session: Session, namespace: str, controller_id: str
 
 async def _holder(session: Session, namespace: str, controller_id: str) -> str:
     """Name of the pod that leads; empty when that cannot be seen."""
-    from pgherd.kube.fencing import lease_name
+    from pgherd.kube.election import lease_name
     from pgherd.kube.lock import KINDS, Lock
 
     for kind in KINDS:

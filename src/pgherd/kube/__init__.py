@@ -2,14 +2,14 @@
 
 Reading and writing
     * ``client.py``: ``Kube``, the verbs; ``execute.py``: commands in a container; ``attended_command.py``: the program
-      there that ends a command whose caller is gone; ``piping.py``: from one pod into another; ``forwarding.py``:
+      there that ends a command whose caller is gone; ``exec_pipe.py``: from one pod into another; ``port_forward.py``:
       connections to a port of a pod
-    * ``resources.py``: the kinds; ``views.py``: how an answer is decoded; ``answers.py``: how a refusal becomes an
+    * ``resources.py``: the kinds; ``views.py``: how an answer is decoded; ``api_errors.py``: how a refusal becomes an
       error
     * ``connection.py``: HTTP; ``credentials.py``: where the server is and who we are; ``budget.py``: requests per
       second; ``official.py``: what is taken from the official client
     * ``reader.py``: the verbs that only read; ``call.py``: one request, whichever connection sends it
-    * ``reading.py``: a small connection for commands that read and end; ``kubeconfig.py``: where it finds the server
+    * ``plain_connection.py``: a small connection for read-only commands; ``kubeconfig.py``: where it finds the server
     * ``identity.py``: calls in the name of a person of the console
     * ``adoption.py``: fields that the reference operator wrote
     * ``events.py``: events on a resource
@@ -20,6 +20,6 @@ Following
 
 Working
     * ``queue.py``: which cluster is next
-    * ``fencing.py``: who leads; ``lock.py``: where that is written down; ``fence.py``: what each write
+    * ``election.py``: who leads; ``lock.py``: where that is written down; ``fence.py``: what each write
       asks first
 """

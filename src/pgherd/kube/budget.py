@@ -2,7 +2,7 @@
 
 Invariant: in any span of ``t`` seconds at most ``burst + rate * t`` requests start, in the order in which they asked.
 A server that answers 429 with ``Retry-After`` stops everybody for that long, because the limit it enforces is on the
-operator, not on one cluster. Renewing the Lease never waits here (:mod:`pgherd.kube.fencing`).
+operator, not on one cluster. Renewing the Lease never waits here (:mod:`pgherd.kube.election`).
 """
 
 from __future__ import annotations

@@ -74,7 +74,7 @@ class LogOptions:
         return parameters | {name: "true" for name, on in flags.items() if on}
 
 
-class Memory(Protocol):
+class WriteListener(Protocol):
     """Who has to know each own write at once (:class:`pgherd.kube.caches.Caches`)."""
 
     def absorb(self, resource: Resource[Any], view: Any) -> None:
@@ -87,11 +87,13 @@ class Memory(Protocol):
 class Kube(Reader):
     """One API server. All methods raise the tree of :mod:`pgherd.errors`: see :meth:`Connection.fetch`."""
 
-    def __init__(self, connection: Connection, fence: Fence | None = None, memory: Memory | None = None) -> None:
+    def __init__(
+        self, connection: Connection, fence: Fence | None = None, listener: WriteListener | None = None
+    ) -> None:
         super().__init__(connection)
         self.connection = connection
         self.fence = fence
-        self._memory = memory
+        self._listener = listener
         self.learned: dict[fingerprint.Learned, None] = {}
 
     @property
@@ -99,12 +101,12 @@ class Kube(Reader):
         """Default namespace of the context, or the pod's own."""
         return self.connection.credentials.namespace
 
-    def fenced(self, fence: Fence, memory: Memory | None = None) -> Kube:
+    def fenced(self, fence: Fence, listener: WriteListener | None = None) -> Kube:
         """The same server for the leader only: each write first requires ``fence`` to hold.
 
-        ``memory`` is told what came of each, before the caller is.
+        ``listener`` is told what came of each, before the caller is.
         """
-        view = Kube(self.connection, fence, memory)
+        view = Kube(self.connection, fence, listener)
         view.learned = self.learned
         return view
 
@@ -221,11 +223,11 @@ class Kube(Reader):
             answer = await self.connection.fetch(call)
         except NotFound:
             return False
-        if self._memory is not None and not dry_run:
+        if self._listener is not None and not dry_run:
             if decoding.decode(views.AnyObject, answer).metadata.deleting:  # it ends later
-                self._memory.absorb(ref.resource, decoding.decode(ref.resource.view, answer))
+                self._listener.absorb(ref.resource, decoding.decode(ref.resource.view, answer))
             else:
-                self._memory.forget(ref, only.uid)
+                self._listener.forget(ref, only.uid)
         return True
 
     @asynccontextmanager
@@ -271,8 +273,8 @@ class Kube(Reader):
 
     async def _write(self, ref: Ref[T], call: Call) -> T:
         written = await self._read(ref.resource, replace(call, fence=self.fence))
-        if self._memory is not None and "dryRun" not in call.parameters:
-            self._memory.absorb(ref.resource, written)
+        if self._listener is not None and "dryRun" not in call.parameters:
+            self._listener.absorb(ref.resource, written)
         return written
 
 

@@ -21,7 +21,7 @@ from yarl import URL
 
 from pgherd import __version__
 from pgherd.errors import Overloaded, Unreachable
-from pgherd.kube.answers import refusal
+from pgherd.kube.api_errors import refusal
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits
 from pgherd.kube.credentials import Credentials

@@ -39,7 +39,7 @@ from pgherd.errors import Forbidden, Gone, KubernetesError, NotFound, PgherdErro
 from pgherd.facts import decoding
 from pgherd.facts.key import Key
 from pgherd.facts.view import View
-from pgherd.kube import answers, views
+from pgherd.kube import api_errors, views
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.reader import PAGE
 from pgherd.kube.significance import is_only_status
@@ -306,7 +306,7 @@ class Informer(Generic[V]):
         """An error, a bookmark that does not look like its kind, or an object that does not fit its view."""
         event = views.raw_event.decode(line)
         if event.type == "ERROR":
-            raise answers.from_status(f"watch {self.store.resource}", views.status.decode(event.object))
+            raise api_errors.from_status(f"watch {self.store.resource}", views.status.decode(event.object))
         metadata = decoding.decode(views.AnyObject, event.object).metadata
         self._advance(metadata.version)
         if event.type == "DELETED":

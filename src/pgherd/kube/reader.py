@@ -1,6 +1,6 @@
 """The verbs that only read. They need nothing of a connection but :class:`~pgherd.kube.call.Fetching`.
 
-So a command that reads and ends takes a small connection (:mod:`pgherd.kube.reading`), while the operator and commands
+A read-only command takes a small connection (:mod:`pgherd.kube.plain_connection`), while the operator and commands
 that write take the pool. Whoever reads is written against :class:`Reader` and works with both.
 """
 

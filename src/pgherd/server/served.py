@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
 from pgherd.kube.client import Kube
-from pgherd.kube.fencing import Election
+from pgherd.kube.election import Election
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
 from pgherd.server.listening import Binding, listen, reachable

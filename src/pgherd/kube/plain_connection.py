@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 from pgherd import __version__
 from pgherd.errors import Unreachable
 from pgherd.http_get import http_get
-from pgherd.kube.answers import refusal
+from pgherd.kube.api_errors import refusal
 from pgherd.kube.call import Call
 from pgherd.kube.kubeconfig import Access, plain_access
 from pgherd.kube.reader import Reader
