@@ -46,7 +46,7 @@ test-console: check ## the console in a real browser: each page, 1,000 clusters,
 test-forecast: check ## what is foretold of more than thirty changes, compared with what happens (`make test` takes a few of them)
 	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/e2e/test_forecast.py tests/forecast $(PYTEST_ARGS)
 
-soak: ## faults on real clusters until you end it; adds to the table in docs/reliability.md (as root: full disks, too)
+soak: ## faults on real clusters until you end it; adds to the table in docs/develop/soak.md (as root: full disks, too)
 	@hack/environment.sh development
 	nice $(BIN)/python tests/faults/soak.py
 

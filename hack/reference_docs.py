@@ -1,4 +1,4 @@
-"""Write everything under ``docs/reference``, ``docs/compatibility.md``, and the files of ``pgherd.fields``.
+"""Write everything under ``docs/reference``, ``docs/zalando/compatibility.md``, and the files of ``pgherd.fields``.
 
 A test fails when a file is not what this script writes.
 
@@ -29,7 +29,7 @@ def documents() -> dict[str, str]:
     out = {
         COSTS: json.dumps(change_costs(), indent=1) + "\n",
         FIELDS: json.dumps(fields(), indent=1, ensure_ascii=False) + "\n",
-        "docs/compatibility.md": compatibility_page(),
+        "docs/zalando/compatibility.md": compatibility_page(),
         "docs/reference/start.md": start_page(),
     }
     for kind in schemas():

@@ -68,7 +68,7 @@ rbac:
   # -- false: the roles are made by somebody else. Without the database pods' role no cluster gets beyond Creating.
   create: true
   # -- true: ClusterRoles, although the operator looks after some namespaces only. For releases of the Zalando operator,
-  # whose database pods have their rights by a ClusterRole (docs/migrate-from-zalando.md).
+  # whose database pods have their rights by a ClusterRole (docs/zalando/migrate.md).
   clusterWide: false
   # -- Rights on clusters for people who have Kubernetes' roles admin, edit and view. Needs cluster-wide rights.
   createAggregateClusterRoles: false
@@ -135,7 +135,7 @@ topologySpreadConstraints: null
 
 webhook:
   # -- The API server asks the operator before it stores a cluster: what `pgherd validate` calls a fault is refused at once,
-  # and so is a deletion that lacks its confirmation (docs/webhook.md). Needs rights in the whole cluster.
+  # and so is a deletion that lacks its confirmation (docs/install.md). Needs rights in the whole cluster.
   enabled: false
   # Ignore: while no operator answers, everything is stored unchecked. Fail: then nothing is.
   failurePolicy: Ignore
@@ -215,7 +215,7 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# -- Alerts for the Prometheus operator (docs/metrics.md); needs its CRDs. Without it: monitoring/alerts.yaml of this chart.
+# -- Alerts for the Prometheus operator (docs/monitoring.md); needs its CRDs. Without it: monitoring/alerts.yaml of this chart.
 prometheusRule:
   enabled: false
   # By which your Prometheus finds rules, often {release: NAME}.

@@ -25,7 +25,7 @@ PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
 CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
 FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}}"
-EXPORTER = "Needs postgres_exporter beside PostgreSQL (docs/metrics.md)."
+EXPORTER = "Needs postgres_exporter beside PostgreSQL (docs/monitoring.md)."
 
 
 def own(name: str, more: str = "") -> str:

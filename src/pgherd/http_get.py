@@ -1,6 +1,6 @@
 """One GET with nothing but the standard library, for commands that read a few things and end.
 
-aiohttp serves thousands of calls; importing it takes longer than all the rest of ``pgherd get`` (docs/performance.md).
+aiohttp serves thousands of calls; importing it takes longer than all the rest of ``pgherd get`` (benchmarks/README.md).
 Each call has a connection of its own. What arrives is taken apart by ``http.client``, which also notices a cut answer.
 """
 

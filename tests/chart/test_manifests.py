@@ -58,7 +58,7 @@ def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) ->
     assert built["ConfigMap"]["data"]["watched_namespace"] == "*"
 
 
-@pytest.mark.parametrize("page", ["install.md", "migrate-from-zalando.md"])
+@pytest.mark.parametrize("page", ["install.md", "zalando/migrate.md"])
 def test_values_in_the_documentation_are_values(helm: Helm, page: str) -> None:
     text = (ROOT / "docs" / page).read_text()
     given = re.findall(r"--set ([\w.]+=[^\s`]+)", text)

@@ -1,4 +1,4 @@
-"""docs/migrate-from-zalando.md on a real API server: there, and back.
+"""docs/zalando/migrate.md on a real API server: there, and back.
 
 The former release is a chart made here, of the objects that the reference's chart has (spec deployment 2.1,
 2.4); the cluster is a worked example of the specification, written as the reference writes it.

@@ -69,7 +69,7 @@ async def test_krew_accepts_the_manifest_and_what_it_names(release: Release) -> 
 
 
 async def test_installed_plugin_has_commands_and_console(release: Release, server: Server, tmp_path: Path) -> None:
-    """Installed as docs/command-line.md says."""
+    """Installed as docs/changes.md says."""
     root = tmp_path / "krew"
     environment = {**os.environ, "KREW_ROOT": str(root), "PATH": f"{root / 'bin'}{os.pathsep}{release.programs}"}
     environment |= {"PGHERD_HOME": str(server.home), "KUBECONFIG": str(server.kubeconfig)}

@@ -61,7 +61,7 @@ def test_each_citation_leads_somewhere() -> None:
     wrong = [
         f"{path.relative_to(ROOT)}:{line}: {complaint}"
         for path in citing_files()
-        if path not in {Path(__file__), ROOT / "docs/quirks.md"}
+        if path not in {Path(__file__), ROOT / "docs/zalando/quirks.md"}
         for line, complaint in complaints(path.read_text())
     ]
     assert not wrong, "\n".join(wrong)

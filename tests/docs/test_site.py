@@ -13,7 +13,7 @@ from pgherd.api.conditions import LASTS_UNTIL_SOMEBODY_ACTS
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
-HELP = (DOCS / "when-it-hurts.md").read_text()
+HELP = (DOCS / "troubleshooting.md").read_text()
 
 
 def pages(entries: list[dict[str, Any]]) -> Iterator[str]:
@@ -25,7 +25,8 @@ def pages(entries: list[dict[str, Any]]) -> Iterator[str]:
 def test_every_page_is_in_the_navigation() -> None:
     """But for those that others lead to: a folder of its own with a page that lists them."""
     navigation = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]
-    there = {str(page.relative_to(DOCS)) for page in (*DOCS.glob("*.md"), *DOCS.glob("reference/*.md"))}
+    there = {str(page.relative_to(DOCS)) for page in (*DOCS.glob("*.md"), *DOCS.glob("*/*.md"))}
+    there = {page for page in there if not page.startswith(("runbooks/", "specification/"))}
     assert there == set(pages(navigation))
 
 

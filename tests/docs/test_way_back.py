@@ -19,7 +19,7 @@ from pgherd.plan.comparison.template import CHANGE
 
 def test_the_former_operator_is_told_to_overlook_all_annotations() -> None:
     """Else it replaces the StatefulSet."""
-    page = (ROOT / "docs/migrate-from-zalando.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/zalando/migrate.md").read_text(encoding="utf-8")
     (listed,) = re.findall(r"ignored_annotations: (\[[^]]*\])", page)
     of_statefulsets = {APPLIED, CHANGE, DECLARED, MANAGED, TAKEN_OVER, TEMPLATE_DIGEST}
     assert set(yaml.safe_load(listed)) == {*of_statefulsets, RECORD, REPLACED_BY}

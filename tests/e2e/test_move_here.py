@@ -1,4 +1,4 @@
-"""``docs/move-here.md``, step by step, with a PostgreSQL that nobody manages."""
+"""``docs/migrate.md``, step by step, with a PostgreSQL that nobody manages."""
 
 from __future__ import annotations
 

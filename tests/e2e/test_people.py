@@ -1,4 +1,4 @@
-"""``docs/people.md`` and ``docs/access.md``: a team gets access, and an application has readers and writers."""
+"""``docs/access.md``: a team gets access, and an application has readers and writers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``make soak``: one schedule of faults after the other, until somebody ends it; docs/reliability.md has the sum.
+"""``make soak``: one schedule of faults after the other, until somebody ends it; docs/develop/soak.md has the sum.
 
 It may be ended at any time, and several may run: each takes the next seed from the page and adds its result there.
 ``python tests/faults/soak.py SEED...`` does only these, once more, and leaves the page alone. Where a schedule ended
@@ -24,7 +24,7 @@ from faults.trial import Result, carry_out
 from platforms import platform
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/reliability.md"
+PAGE = ROOT / "docs/develop/soak.md"
 KEPT = ROOT / "build/soak"
 NEXT = re.compile(r"Next seed: (\d+)\.")
 ROW = "| {} | {} | {} | {} | {} | {:.0f} s | {:.0f} s |"

@@ -1,4 +1,4 @@
-"""Members that come back sick get well by themselves: states of docs/failure-modes.md that have no test elsewhere."""
+"""Members that come back sick get well by themselves: states of docs/availability.md that have no test elsewhere."""
 
 from __future__ import annotations
 

@@ -11,9 +11,9 @@ from typing import Any
 from pgherd import __version__
 from server.conftest import NAMESPACE, RESOURCES, Operator, Scrape, World, until
 
-DOCUMENTATION = Path(__file__).resolve().parents[2] / "docs/metrics.md"
+DOCUMENTATION = Path(__file__).resolve().parents[2] / "docs/monitoring.md"
 SERIES_PER_CLUSTER = 19
-"""What an operator with 1,000 clusters can afford (docs/metrics.md)."""
+"""What an operator with 1,000 clusters can afford (docs/monitoring.md)."""
 A = {"namespace": NAMESPACE, "postgresql": "acid-a"}
 
 

@@ -33,7 +33,7 @@ def test_every_page_of_the_navigation_is_there() -> None:
 
 
 def test_pages_are_found_by_their_words() -> None:
-    assert BOOK.search("forecast")[0].path == "forecast"
+    assert BOOK.search("forecast")[0].path == "changes"
     assert BOOK.search("nobody-wrote-this") == BOOK.search(" ") == []
     with pytest.raises(NotFound):
         BOOK.page("../pyproject.toml")
@@ -44,7 +44,7 @@ def test_pages_are_found_by_their_words() -> None:
     [
         ("connection string", "access", "connection-strings"),
         ("connection strings", "access", "connection-strings"),
-        ("rotate password", "people", "rotate-a-password-now"),
+        ("rotate password", "access", "rotate-a-password-now"),
         ("uninstall", "install", "uninstalling"),
     ],
 )

@@ -116,7 +116,7 @@ def _proxy(server: str) -> str | None:
     """Proxy of the environment for this server; never one for this machine itself, as in Go's clients.
 
     Asked once: aiohttp's ``trust_env`` reads the environment and ``~/.netrc`` at each request, which costs three times
-    the request itself (docs/decisions/002-kubernetes-connection.md).
+    the request itself (docs/develop/decisions/002-kubernetes-connection.md).
     """
     url = URL(server)
     host = url.host or ""

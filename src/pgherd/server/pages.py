@@ -44,7 +44,7 @@ class Pages:
             case "/metrics":
                 return await self._metrics(request)
         return _json(
-            404, {"error": "no such page; there are /healthz, /readyz, /metrics, and those of docs/http-api.md"}
+            404, {"error": "no such page; there are /healthz, /readyz, /metrics, and those of docs/zalando/http-api.md"}
         )
 
     async def _metrics(self, request: BaseRequest) -> StreamResponse:

@@ -28,6 +28,33 @@ HERE, FILES = "/docs/", "/static/docs/"
 """Where pages are, and what they show besides."""
 START = "index"
 PARSER = MarkdownIt("commonmark", {"html": False}).enable("table")
+MOVED = {
+    "backups": "backup",
+    "command-line": "changes#the-command-line",
+    "compatibility": "zalando/compatibility",
+    "critique": "limits",
+    "decisions/004-size-of-localkube": "develop/decisions/004-localkube",
+    "decisions/012-turns": "develop/decisions/012-fleet-rollouts",
+    "decisions/013-personal-logins": "develop/decisions/021-personal-logins",
+    "decisions/014-standbys-keep-wal": "develop/decisions/022-standbys-keep-wal",
+    "failure-modes": "availability",
+    "forecast": "changes",
+    "history": "changes#history",
+    "how-to-add-a-field": "develop/architecture#add-a-field",
+    "http-api": "zalando/http-api",
+    "logical-backups": "backup#logical-backups",
+    "metrics": "monitoring",
+    "migrate-from-zalando": "zalando/migrate",
+    "move-here": "migrate",
+    "people": "access",
+    "performance": "limits",
+    "quirks": "zalando/quirks",
+    "reliability": "develop/soak",
+    "standbys": "clones",
+    "webhook": "install#validating-webhook",
+    "when-it-hurts": "troubleshooting",
+}
+"""Current location of the pages of 0.1.0. Those that kept their name below ``develop/`` need no entry."""
 
 
 @dataclass(frozen=True)
@@ -67,6 +94,14 @@ class Documentation:
         tokens = _parsed(text)
         self._place_links(tokens, posixpath.dirname(path))
         return Document(_title(text), Markup(PARSER.renderer.render(tokens, PARSER.options, {})))
+
+    def moved_to(self, path: str) -> str | None:
+        """Return the current URL of a page that has moved, so that bookmarks keep working."""
+        name = path.removesuffix(".md").strip("/")
+        if name in self._texts:
+            return None
+        target = MOVED.get(name, f"develop/{name}")
+        return f"{HERE}{target}" if target.partition("#")[0] in self._texts else None
 
     def search(self, words: str) -> list[Hit]:
         """Pages with a section that has all words, the best first."""

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from markdown_it.token import Token
 
-REFERENCE = ("reference/", "compatibility")
+REFERENCE = ("reference/", "zalando/compatibility")
 """Pages that name everything. Guides come before them."""
-BACKGROUND = ("specification/", "decisions/")
+BACKGROUND = ("specification/", "develop/")
 """Folders for people who work on pgherd itself. They come last."""
 TABLE = "CREATE VIRTUAL TABLE sections USING fts5(path, anchor, rank_of_page, title, heading, text, tokenize='porter')"
 QUERY = """

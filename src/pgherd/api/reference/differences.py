@@ -1,7 +1,7 @@
 """Where we differ from the reference on purpose, each with its reason.
 
 A test compares our schemas and defaults with the reference's, node by node, and fails on any difference that is not
-listed here, and on any entry here that no longer is one. ``docs/compatibility.md`` prints the list.
+listed here, and on any entry here that no longer is one. ``docs/zalando/compatibility.md`` prints the list.
 """
 
 from __future__ import annotations
@@ -328,7 +328,7 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         r"configuration\.logging_rest_api\.api_port",
         "the HTTP API",
         "the same paths, probes and metrics; no secret is shown, and `/config/` wants a token from elsewhere",
-        "see docs/http-api.md and docs/metrics.md",
+        "see docs/zalando/http-api.md and docs/monitoring.md",
     ),
     Difference(
         r"configuration\.timeouts\.resource_check_timeout",

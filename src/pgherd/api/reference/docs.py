@@ -233,7 +233,7 @@ def compatibility_page() -> str:
         "",
         "A manifest that asks for something that is missing says so in its condition `ConfigurationValid`, reason",
         "`NotYetHandled`, and in `pgherd validate`. [Quirks](quirks.md) tells what becomes of child objects,",
-        "[Start](reference/start.md) what flags and environment variables do.",
+        "[Start](../reference/start.md) what flags and environment variables do.",
         "",
         "## Missing",
         "",

@@ -1,4 +1,4 @@
-"""What of the API has its effect: the facts behind the verdicts of ``docs/compatibility.md``.
+"""What of the API has its effect: the facts behind the verdicts of ``docs/zalando/compatibility.md``.
 
 Invariant: a person must never believe that something happens which does not. Whatever is accepted has its effect, or
 stands in one of these tables; a test walks all fields and options, and looks for the code that reads each option. The

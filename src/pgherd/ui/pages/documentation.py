@@ -15,6 +15,8 @@ class Reader:
     async def read(self, visit: Visit) -> Page:
         """A page, or what was found."""
         path, words = str(visit.request.path_params.get("page", "")), visit.query("q").strip()
+        if not words and (url := self._documentation.moved_to(path)):
+            return Page("", {}, to=url)
         content = {
             "groups": self._documentation.groups,
             "document": None if words else self._documentation.page(path),
