@@ -33,6 +33,7 @@ FILES = {
         "helm": "kubernetes-helm=4.1",
         "kubectl": "kubernetes-client=1.34",
         "shellcheck": "shellcheck",
+        "kube-apiserver": "kubernetes-server=1.34 etcd coredns",
     },
 }
 PUBLIC = "https://conda.anaconda.org"
@@ -48,7 +49,7 @@ async def entry(wanted: str, platform: str) -> dict[str, object] | None:
         for name, version in NEEDED_OF_MACHINES.items()
     ]
     try:
-        records = await solve([channel], [wanted], platforms=[platform, "noarch"], virtual_packages=machine)
+        records = await solve([channel], wanted.split(), platforms=[platform, "noarch"], virtual_packages=machine)
     except SolverError as problem:
         print(f"{wanted} for {platform}: {str(problem).splitlines()[0]}")
         return None

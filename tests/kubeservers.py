@@ -1,9 +1,8 @@
-"""API servers for tests: localkube, and a real kube-apiserver when there is one.
+"""API servers for tests: localkube and a real kube-apiserver. A test that takes ``kube`` runs on both.
 
-``KUBEBUILDER_ASSETS`` (the envtest convention) names a folder with ``etcd`` and ``kube-apiserver``. Without it the
-tests that want the real one are skipped and say how to get it. A test that takes ``kube`` runs on both. Everything
-listens on 127.0.0.0/8 at addresses of its own, so any number of runs can go on side by side; the workers of one xdist
-run share one real server, which the last to leave stops.
+The real one comes from conda-forge, unless ``KUBEBUILDER_ASSETS`` (the envtest convention) names a directory with
+``etcd``, ``kube-apiserver`` and ``kube-controller-manager``. Each server listens on its own address in 127.0.0.0/8, so
+several runs can share a machine. The workers of one run share one real server, and the last worker stops it.
 """
 
 from __future__ import annotations
@@ -28,15 +27,12 @@ import pytest
 import urllib3
 import yaml
 
+from api.scripts import program
 from pauses import pauses
+from system_processes import signal_all
 
 DEADLINE = 120.0
 """Seconds; generous, the machine may be slow."""
-HOW = (
-    "no real API server: set KUBEBUILDER_ASSETS to a folder with etcd and kube-apiserver "
-    "(and kube-controller-manager, for the tests of controllers), "
-    "for example with `setup-envtest use 1.34 -p path` (controller-runtime's tool)"
-)
 TOKEN = "envtest-admin"
 
 
@@ -163,21 +159,14 @@ def localkube_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeS
 
 @pytest.fixture(scope="session")
 def kubernetes_server(tmp_path_factory: pytest.TempPathFactory, worker_id: str) -> Iterator[KubeServer]:
-    """A real one, from KUBEBUILDER_ASSETS; skips without."""
-    assets = os.environ.get("KUBEBUILDER_ASSETS", "")
-    if not assets or not (Path(assets) / "kube-apiserver").exists():
-        pytest.skip(HOW)
-    if not shutil.which("openssl"):
-        pytest.skip("a real API server needs a key: install openssl")
+    """The real API server that all workers share."""
     base = tmp_path_factory.getbasetemp()
     shared = (base if worker_id == "master" else base.parent) / "envtest"
     shared.mkdir(exist_ok=True)
     with locked(shared):
-        state = join(shared, Path(assets))
+        state = join(shared)
     try:
-        pool = urllib3.PoolManager(timeout=DEADLINE, cert_reqs=ssl.CERT_NONE)
-        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
-        yield KubeServer("kubernetes", state["url"], TOKEN, shared / "kubeconfig", pool)
+        yield _real_server(shared, state["url"])
     finally:
         with locked(shared):
             leave(shared)
@@ -190,12 +179,12 @@ def locked(folder: Path) -> Iterator[None]:
         yield
 
 
-def join(folder: Path, assets: Path) -> dict[str, Any]:
+def join(folder: Path) -> dict[str, Any]:
     """Starts the shared server, or counts one more user of it."""
     record = folder / "state.json"
     state: dict[str, Any] = json.loads(record.read_text()) if record.exists() else {"users": 0}
     if not state["users"]:
-        state |= start_kubernetes(folder, assets)
+        state |= start_kubernetes(folder)
     state["users"] += 1
     record.write_text(json.dumps(state))
     return state
@@ -207,13 +196,37 @@ def leave(folder: Path) -> None:
     state["users"] -= 1
     record.write_text(json.dumps(state))
     if not state["users"]:
-        for pid in state["pids"]:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        signal_all(state["pids"], signal.SIGKILL)
 
 
-def start_kubernetes(folder: Path, assets: Path, *flags: str) -> dict[str, Any]:
+@contextlib.contextmanager
+def own_kubernetes(folder: Path, *flags: str) -> Iterator[KubeServer]:
+    """Run a real API server that no other test uses, with further ``flags``."""
+    state = start_kubernetes(folder, *flags)
+    try:
+        yield _real_server(folder, state["url"])
+    finally:
+        signal_all(state["pids"], signal.SIGKILL)
+
+
+def _real_server(folder: Path, url: str) -> KubeServer:
+    urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+    pool = urllib3.PoolManager(timeout=DEADLINE, cert_reqs=ssl.CERT_NONE)
+    return KubeServer("kubernetes", url, TOKEN, folder / "kubeconfig", pool)
+
+
+def binary(name: str) -> str:
+    """Return the path of a control plane program. Skips the test if it is not available."""
+    path = Path(os.environ.get("KUBEBUILDER_ASSETS") or program("kube-apiserver").parent) / name
+    if not path.exists():
+        pytest.skip(f"{path} does not exist")
+    return str(path)
+
+
+def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
     """etcd and kube-apiserver (with further ``flags``), ready; about 5 s on an idle machine."""
+    if not shutil.which("openssl"):
+        pytest.skip("a real API server needs a key: install openssl")
     address = own_address()
     client, peer, port = (free_port(address) for _ in range(3))
     etcd_url, peer_url = f"http://{address}:{client}", f"http://{address}:{peer}"
@@ -222,7 +235,7 @@ def start_kubernetes(folder: Path, assets: Path, *flags: str) -> dict[str, Any]:
     tokens = folder / "tokens.csv"
     tokens.write_text(f'{TOKEN},admin,admin,"system:masters"\n')
     etcd = [
-        str(assets / "etcd"),
+        binary("etcd"),
         f"--data-dir={folder / 'etcd'}",
         "--unsafe-no-fsync",
         f"--listen-client-urls={etcd_url}",
@@ -232,7 +245,7 @@ def start_kubernetes(folder: Path, assets: Path, *flags: str) -> dict[str, Any]:
         f"--initial-cluster=default={peer_url}",
     ]
     server = [
-        str(assets / "kube-apiserver"),
+        binary("kube-apiserver"),
         f"--etcd-servers={etcd_url}",
         f"--bind-address={address}",
         f"--secure-port={port}",
@@ -276,13 +289,15 @@ def kube(request: pytest.FixtureRequest) -> KubeServer:
 
 
 def start_kube_controller_manager(server: KubeServer, folder: Path) -> subprocess.Popen[bytes]:
-    """Kubernetes' controllers of workloads beside a real API server; skips where KUBEBUILDER_ASSETS has none."""
-    program = Path(os.environ["KUBEBUILDER_ASSETS"]) / "kube-controller-manager"
-    if not program.exists():
-        pytest.skip("no kube-controller-manager in KUBEBUILDER_ASSETS")
+    """Start the workload controllers of Kubernetes for a real API server."""
     controllers = "deployment-controller,replicaset-controller,job-controller,cronjob-controller"
     controllers += ",ttl-after-finished-controller,garbage-collector-controller"
-    command = [str(program), f"--kubeconfig={server.kubeconfig}", "--leader-elect=false", f"--cert-dir={folder}"]
+    command = [
+        binary("kube-controller-manager"),
+        f"--kubeconfig={server.kubeconfig}",
+        "--leader-elect=false",
+        f"--cert-dir={folder}",
+    ]
     command += [f"--controllers={controllers}", "--secure-port=0"]
     with (folder / "log").open("w") as log:
         return subprocess.Popen(command, stdout=log, stderr=log)

@@ -7,10 +7,8 @@ end of a PID namespace surely ends both, and the user namespace makes root look 
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import signal
-import ssl
 import subprocess
 import sys
 import tempfile
@@ -22,6 +20,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from kubeservers import KubeServer, own_kubernetes
 from postgresql_server import binaries, free_port
 
 START_SECONDS = 240
@@ -31,20 +30,9 @@ _NAMESPACES = ["unshare", "-Uipf", "--map-user=1000", "--map-group=1000", "--mou
 
 def missing() -> str:
     """Why no Patroni cluster can run here, with the cure; empty when it can."""
-    absent = [name for name in ("etcd", "kube-apiserver") if program(name) is None]
-    if absent:
-        return f"no {' and no '.join(absent)}: let KUBEBUILDER_ASSETS name a folder that holds etcd and kube-apiserver"
-    if shutil.which("openssl") is None:
-        return "no openssl: apt-get install openssl"
     if subprocess.run([*_NAMESPACES, "true"], check=False, capture_output=True).returncode:
         return "user namespaces are not allowed here: run as root, or sysctl kernel.unprivileged_userns_clone=1"
     return ""
-
-
-def program(name: str) -> str | None:
-    """A server program of the folder of test servers, else of the machine."""
-    assets = os.environ.get("KUBEBUILDER_ASSETS", "")
-    return shutil.which(name, path=f"{assets}:{os.environ.get('PATH', os.defpath)}")
 
 
 @dataclass(frozen=True)
@@ -57,38 +45,13 @@ class PatroniMember:
     data: Path
 
 
-@dataclass(frozen=True)
-class _Kubernetes:
-    url: str
-    token: str
-
-    def request(self, method: str, path: str, body: object = None) -> int:
-        """The HTTP status, 0 when nobody answers."""
-        request = urllib.request.Request(
-            self.url + path,
-            method=method,
-            data=None if body is None else json.dumps(body).encode(),
-            headers={"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"},
-        )
-        unverified = ssl.create_default_context()
-        unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
-        try:
-            with urllib.request.urlopen(request, timeout=10, context=unverified) as answer:
-                return int(answer.status)
-        except urllib.error.HTTPError as refusal:
-            return refusal.code
-        except OSError:
-            return 0
-
-
 @contextmanager
 def patroni_cluster() -> Iterator[tuple[PatroniMember, PatroniMember]]:
     """Two members, the first leads, the second streams; Patroni answers on both."""
     folder = Path(tempfile.mkdtemp(prefix="pgherd-patroni-"))
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)
-        etcd = stack.enter_context(_etcd(folder))
-        kubernetes = stack.enter_context(_apiserver(folder, etcd))
+        kubernetes = stack.enter_context(own_kubernetes(folder))
         first, second = (
             PatroniMember(name, free_port("127.0.0.1"), free_port("127.0.0.1"), folder / name / "data")
             for name in ("demo-0", "demo-1")
@@ -127,48 +90,7 @@ def _process(command: list[str], log: Path, ready: Callable[[], bool]) -> Iterat
 
 
 @contextmanager
-def _etcd(folder: Path) -> Iterator[str]:
-    client, peer = (f"http://127.0.0.1:{free_port('127.0.0.1')}" for _ in range(2))
-    options = {
-        "data-dir": str(folder / "etcd"),
-        "listen-client-urls": client,
-        "advertise-client-urls": client,
-        "listen-peer-urls": peer,
-        "initial-advertise-peer-urls": peer,
-        "initial-cluster": f"default={peer}",
-    }
-    command = [str(program("etcd")), "--unsafe-no-fsync", *(f"--{name}={value}" for name, value in options.items())]
-    with _process(command, folder / "etcd.log", lambda: _Kubernetes(client, "").request("GET", "/health") == 200):
-        yield client
-
-
-@contextmanager
-def _apiserver(folder: Path, etcd: str) -> Iterator[_Kubernetes]:
-    key, tokens, port = folder / "sa.key", folder / "tokens.csv", free_port("127.0.0.1")
-    subprocess.run(["openssl", "genrsa", "-out", str(key), "2048"], check=True, capture_output=True)
-    tokens.write_text("test,test,test\n")
-    options = {
-        "etcd-servers": etcd,
-        "bind-address": "127.0.0.1",
-        "secure-port": str(port),
-        "cert-dir": str(folder / "certificates"),
-        "service-account-issuer": "https://kubernetes.default.svc",
-        "service-account-key-file": str(key),
-        "service-account-signing-key-file": str(key),
-        "service-cluster-ip-range": "10.96.0.0/16",
-        "authorization-mode": "AlwaysAllow",
-        "token-auth-file": str(tokens),
-        "disable-admission-plugins": "ServiceAccount",
-    }
-    kubernetes = _Kubernetes(f"https://127.0.0.1:{port}", "test")
-    command = [str(program("kube-apiserver")), *(f"--{name}={value}" for name, value in options.items())]
-    namespace = "/api/v1/namespaces/default"
-    with _process(command, folder / "kube-apiserver.log", lambda: kubernetes.request("GET", namespace) == 200):
-        yield kubernetes
-
-
-@contextmanager
-def _patroni(folder: Path, member: PatroniMember, kubernetes: _Kubernetes, ready: Callable[[], bool]) -> Iterator[None]:
+def _patroni(folder: Path, member: PatroniMember, kubernetes: KubeServer, ready: Callable[[], bool]) -> Iterator[None]:
     labels = {"application": "spilo", "cluster-name": "demo"}
     pod = {
         "apiVersion": "v1",
@@ -176,7 +98,7 @@ def _patroni(folder: Path, member: PatroniMember, kubernetes: _Kubernetes, ready
         "metadata": {"name": member.name, "labels": labels},
         "spec": {"containers": [{"name": "postgres", "image": "postgres"}], "nodeName": "here"},
     }
-    assert kubernetes.request("POST", "/api/v1/namespaces/default/pods", pod) == 201
+    assert kubernetes.call("POST", "/api/v1/namespaces/default/pods", pod).code == 201
     login = {"username": "postgres", "password": "secret"}
     data = folder / member.name
     data.mkdir(mode=0o700)

@@ -16,7 +16,7 @@ import groups
 import images
 import machines
 from client import UNREACHABLE, call
-from layout import ADMIN, CONTROL_PLANE, HOME, KEYS, MACHINES, NODES, PROGRAMS, VERSION, Unable
+from layout import ADMIN, CONTROL_PLANE, HOME, KEYS, MACHINES, NODES, PROGRAMS, Unable
 from patience import wait
 
 
@@ -43,7 +43,7 @@ def up() -> None:
     give_back()
     images.load_pause()
     settle(since)
-    say(f"v{VERSION}, {len(NODES)} nodes Ready after {time.monotonic() - begin:.0f} s")
+    say(f"{len(NODES)} nodes Ready after {time.monotonic() - begin:.0f} s")
     print(
         f"  its network is its own; enter it:   {Path(sys.executable).name} hack/kubernetes enter kubectl get nodes\n"
         f"  the administrator's credentials:    {ADMIN} (`enter` sets KUBECONFIG)\n"

@@ -20,7 +20,6 @@ PACKAGES = {
     "ip": "iproute2",
     "pkill": "procps",
     "openssl": "openssl",
-    "zstd": "zstd",
     "unshare": "util-linux",
 }
 """Program to Debian package. ``catatonit`` is the process of the pause image: static, and does nothing else."""

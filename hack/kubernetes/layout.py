@@ -14,7 +14,6 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-VERSION = "1.34.4"
 HERE = Path(__file__).resolve().parent
 _STATE = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state")
 HOME = Path(os.environ.get("PGHERD_KUBERNETES_HOME") or _STATE / "pgherd/kubernetes").resolve()
@@ -23,8 +22,6 @@ KEYS = HOME / "credentials"
 ADMIN = KEYS / "admin.kubeconfig"
 """Good only inside the cluster's network."""
 PROGRAMS = HOME / "binaries"
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pgherd/kubernetes" / VERSION
-"""Binaries, kept between clusters."""
 CGROUPS = "pgherd-" + hashlib.sha256(str(HOME).encode()).hexdigest()[:8]
 """How the names of the cluster's control groups begin: unlike those of any other folder."""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,10 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import pytest
 import yaml
 
-from kubeservers import HOW, TOKEN, KubeServer, end, kubeconfig, start_kubernetes
+from kubeservers import KubeServer, end, kubeconfig, own_kubernetes
 from rights import Used, used
 
 POLICY = {
@@ -55,28 +53,12 @@ class Audited:
 
 @contextlib.contextmanager
 def audited(folder: Path, *flags: str) -> Iterator[Audited]:
-    """``flags`` are further ones of the API server. Skips without KUBEBUILDER_ASSETS."""
-    assets = os.environ.get("KUBEBUILDER_ASSETS", "")
-    if not assets or not (Path(assets) / "kube-apiserver").exists():
-        pytest.skip(HOW)
-    import ssl
-
-    import urllib3
-
+    """Run an API server with an audit log and further ``flags``."""
     policy, log = folder / "policy.yaml", folder / "audit.log"
     policy.write_text(yaml.safe_dump(POLICY))
     log.touch()
-    state: dict[str, Any] = start_kubernetes(
-        folder, Path(assets), f"--audit-policy-file={policy}", f"--audit-log-path={log}", *flags
-    )
-    try:
-        pool = urllib3.PoolManager(timeout=120, cert_reqs=ssl.CERT_NONE)
-        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
-        yield Audited(KubeServer("kubernetes", state["url"], TOKEN, folder / "kubeconfig", pool), log)
-    finally:
-        for pid in state["pids"]:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+    with own_kubernetes(folder, f"--audit-policy-file={policy}", f"--audit-log-path={log}", *flags) as server:
+        yield Audited(server, log)
 
 
 @contextlib.contextmanager

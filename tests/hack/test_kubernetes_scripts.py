@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +11,8 @@ from types import ModuleType
 
 import pytest
 import yaml
+
+from api.scripts import program
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -89,24 +90,9 @@ def test_binaries_named_by_the_environment_must_all_be_there(tmp_path: Path, mon
 
 
 @pytest.mark.usefixtures("scripts")
-def test_every_binary_has_a_go_module_in_the_checkout_that_it_is_built_from() -> None:
+def test_the_pinned_packages_contain_every_binary() -> None:
     binaries = importlib.import_module("binaries")
-    modules = ROOT / "hack/kubernetes/modules"
-    written = (modules / "go.mod").read_text()
-    assert f"k8s.io/kubernetes v{binaries.VERSION} " in written
-    for name in set(binaries.NAMES) - {"coredns"}:
-        assert f"\t{binaries.package(name)}\n" in written
-    tracked = [
-        "git",
-        "ls-files",
-        "--error-unmatch",
-        "go.mod",
-        "go.sum",
-        "coredns/go.mod",
-        "coredns/go.sum",
-        "coredns/main.go",
-    ]
-    subprocess.run(tracked, cwd=modules, check=True, capture_output=True)
+    assert binaries.absent(program("kube-apiserver").parent) == []
 
 
 @pytest.mark.usefixtures("scripts")

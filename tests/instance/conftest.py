@@ -15,8 +15,6 @@ from instance.pods import Pods, running
 def api(request: pytest.FixtureRequest) -> Iterator[api_server.ApiServer]:
     """localkube, unless the test asks for another function of ``api_server``."""
     kind = getattr(request, "param", "localkube")
-    if kind == "kube_apiserver" and (reason := api_server.missing()):
-        pytest.skip(reason)
     # Not pytest's own folder: the pods' user may not enter that one, and the kubeconfig is there.
     folder = Path(tempfile.mkdtemp(prefix="pgi-api-"))
     folder.chmod(0o755)

@@ -1,11 +1,10 @@
 """localkube answers as Kubernetes does: each scenario's answers are those that a real API server gave.
 
-``answers/`` was written by a real kube-apiserver (1.34) and is checked against one whenever KUBEBUILDER_ASSETS names
-it, so it is never an opinion of ours. To write it anew: ``REWRITE_ANSWERS=1 KUBEBUILDER_ASSETS=... pytest`` this file.
+``answers/`` was recorded from a real kube-apiserver (1.34), and each run compares it with one. To record it again, run
+this file with ``REWRITE_ANSWERS=1``.
 
-What differs from run to run is replaced: uids and resourceVersions by their order of appearance (so that a version
-which must not move is seen not to move), times, addresses, names of the run. Of a refusal the code and
-the reason are compared: the wording is ours.
+Values that differ between runs are replaced: times, addresses and names. Uids and resourceVersions are numbered in
+their order of appearance, which shows if a version changed. For a refusal, only the code and the reason are compared.
 """
 
 from __future__ import annotations

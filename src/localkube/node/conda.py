@@ -7,6 +7,7 @@ where nothing may move, zeros fill the gap. Headers and manuals are left out.
 
 from __future__ import annotations
 
+import bz2
 import hashlib
 import io
 import json
@@ -21,7 +22,7 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 from urllib.parse import urlsplit
 
 import yaml
@@ -117,14 +118,12 @@ def _settings() -> Iterator[Mapping[str, Any]]:
 
 def _add(url: str, digest: str, tree: Path, place: Path) -> None:
     """Unpack one package into ``tree``, which will be at ``place``."""
-    with zipfile.ZipFile(io.BytesIO(_download(url, digest))) as package:
-        parts = {name.partition("-")[0]: name for name in package.namelist()}
-        with package.open(parts["pkg"]) as packed:
-            _unpack(packed, tree)
-        with package.open(parts["info"]) as packed, tarfile.open(fileobj=_decompressed(packed), mode="r|") as info:
-            described = next(info.extractfile(member) for member in info if member.name == "info/paths.json")
-            assert described is not None
-            files = json.load(described)["paths"]
+    content, metadata = _tars(url, _download(url, digest))
+    _unpack(content, tree)
+    with tarfile.open(fileobj=io.BytesIO(metadata)) as info:
+        described = info.extractfile("info/paths.json")
+        assert described is not None
+        files = json.load(described)["paths"]
     for file in files:
         path = tree / file["_path"]
         if "prefix_placeholder" in file and path.is_file():
@@ -158,21 +157,27 @@ def _download(url: str, digest: str) -> bytes:
     return answer.content
 
 
-def _unpack(packed: IO[bytes], tree: Path) -> None:
+def _unpack(content: bytes, tree: Path) -> None:
     left_out = [f"--exclude={pattern}" for pattern in NOT_NEEDED]
     command = ["tar", "-x", "--no-same-owner", "--anchored", "--wildcards", "--no-wildcards-match-slash", *left_out]
     with subprocess.Popen([*command, "-C", str(tree)], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as tar:
-        _, problem = tar.communicate(_decompressed(packed).read())
+        _, problem = tar.communicate(content)
     if tar.returncode:
         raise PackageError(f"tar failed: {problem.decode().strip()[-200:]}")
 
 
-def _decompressed(packed: IO[bytes]) -> io.BufferedIOBase:
+def _tars(url: str, package: bytes) -> tuple[bytes, bytes]:
+    """Return the tar with a package's files and the tar with its metadata. The older format has both in one."""
+    if url.endswith(".tar.bz2"):
+        both = bz2.decompress(package)
+        return both, both
     if sys.version_info >= (3, 14):
         from compression import zstd
     else:
         from backports import zstd
-    return zstd.ZstdFile(packed)
+    with zipfile.ZipFile(io.BytesIO(package)) as archive:
+        parts = {name.partition("-")[0]: name for name in archive.namelist()}
+        return zstd.decompress(archive.read(parts["pkg"])), zstd.decompress(archive.read(parts["info"]))
 
 
 def _settle(path: Path, built_for: bytes, place: bytes, *, binary: bool) -> None:
