@@ -24,7 +24,7 @@ from pathlib import Path
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.environment import Role
+from pgherd_instance.config.environment import Role
 from pgherd_instance.upgrade import snapshot
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.pg_upgrade import pg_upgrade

@@ -175,7 +175,7 @@ class Platform(ABC):
 
     def lasting_pids(self, pod: str) -> dict[int, str]:
         """Those that live as long as the pod does: supervisor, Patroni and postmaster, but no worker."""
-        lasting = ("pgherd_instance", "/patroni", "patroni.", " -D ")
+        lasting = ("pgherd_instance", "pgherd_pooler", "/patroni", "patroni.", " -D ")
         found = self.pids(pod)
         return {pid: line for pid, line in found.items() if any(word in line for word in lasting)}
 

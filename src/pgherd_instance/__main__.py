@@ -8,33 +8,34 @@ import os
 import sys
 from collections.abc import Sequence
 
-from pgherd_instance import last_words, signals
+from pgherd_instance import signals
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.main import termination_log
 from pgherd_instance.supervise import LOG_FORMAT
 
 # Imported when asked for: the main process needs no database driver, and a pod starts the sooner.
 COMMANDS = {
-    "run": "pgherd_instance.entry:main",
-    "configure": "pgherd_instance.entry:show",
-    "scripts": "pgherd_instance.layout:main",
+    "run": "pgherd_instance.main.entry:main",
+    "configure": "pgherd_instance.main.entry:show",
+    "scripts": "pgherd_instance.main.layout:main",
     "post-init": "pgherd_instance.bootstrap.post_init:main",
-    "on-role-change": "pgherd_instance.callbacks:on_role_change",
-    "mend-indexes": "pgherd_instance.collations:main",
-    "basebackup": "pgherd_instance.basebackup:main",
-    "base-backup": "pgherd_instance.base_backups:main",
-    "request-backup": "pgherd_instance.archive_facts:request_backup",
-    "clone-from-archive": "pgherd_instance.clone:from_archive",
-    "clone-from-primary": "pgherd_instance.clone:from_primary",
-    "from-archive": "pgherd_instance.from_archive:main",
+    "on-role-change": "pgherd_instance.server.callbacks:on_role_change",
+    "mend-indexes": "pgherd_instance.server.collations:main",
+    "basebackup": "pgherd_instance.data.basebackup:main",
+    "base-backup": "pgherd_instance.archive.base_backups:main",
+    "request-backup": "pgherd_instance.archive.archive_status:request_backup",
+    "clone-from-archive": "pgherd_instance.data.clone:from_archive",
+    "clone-from-primary": "pgherd_instance.data.clone:from_primary",
+    "from-archive": "pgherd_instance.data.from_archive:main",
     "begin-timeline": "pgherd_instance.upgrade.timelines:main",
     "upgrade": "pgherd_instance.upgrade.prepare:main",
     "finish-upgrade": "pgherd_instance.upgrade.finish:main",
-    "follow-upgrade": "pgherd_instance.logical_upgrade.way_back:main",
+    "follow-upgrade": "pgherd_instance.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.logical_upgrade.preparation:clean_up",
-    "prove-backup": "pgherd_instance.proof:main",
-    "postgres-log": "pgherd_instance.server_log:main",
-    "read-archive": "pgherd_instance.read_archive:main",
-    "logical-backup": "pgherd_instance.logical_backup:main",
+    "prove-backup": "pgherd_instance.archive.prove_backup:main",
+    "postgres-log": "pgherd_instance.server.postgres_log:main",
+    "read-archive": "pgherd_instance.archive.read_archive:main",
+    "logical-backup": "pgherd_instance.dumps.logical_backup:main",
 }
 ENDS_THE_POD = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
 """Without them there are no data to start with, so the container ends after their errors."""
@@ -62,7 +63,7 @@ def main(arguments: Sequence[str]) -> int:
     except InstanceError as error:
         logging.error("%s", error)
         if name in ENDS_THE_POD:
-            last_words.leave(last_words.shown([str(error)]))
+            termination_log.leave(termination_log.shown([str(error)]))
         return 1
 
 

@@ -2,13 +2,17 @@
 
 Nothing can interrupt the code half-way then, and what comes before Patroni runs is not lost (process 1 of a container
 would drop a TERM that it has no handler for).
+
+How the supervisor's own programs begin.
 """
 
 from __future__ import annotations
 
 import ctypes
 import math
+import os
 import signal
+from collections.abc import Callable
 
 STOP = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGQUIT})
 ANEW = signal.SIGUSR1
@@ -43,3 +47,21 @@ def wait(seconds: float) -> int | None:
     fraction, whole = math.modf(max(0.0, seconds))
     number = _LIBC.sigtimedwait(_SIGNALS, None, ctypes.byref(_Timespec(int(whole), int(fraction * 1e9))))
     return number if number > 0 else None
+
+
+PR_SET_PDEATHSIG = 1
+
+
+def bound_to_this() -> Callable[[], None]:
+    """What a child does before its program: it hears signals, which are blocked here, and gets TERM when this process
+    dies."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    parent = os.getpid()
+
+    def begin() -> None:
+        libc.prctl(PR_SET_PDEATHSIG, signal.SIGTERM, 0, 0, 0)
+        if os.getppid() != parent:
+            os._exit(1)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, WATCHED)
+
+    return begin

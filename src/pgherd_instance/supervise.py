@@ -34,12 +34,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from pgherd_instance import anew, last_words, postmaster, signals, volume, watchdog
-from pgherd_instance.archiver import Archiver
-from pgherd_instance.backup_timer import BackupTimer
-from pgherd_instance.children import bound_to_this
-from pgherd_instance.signals import STOP
-from pgherd_instance.upgrade_helper import UpgradeHelper
+from pgherd_instance import signals
+from pgherd_instance.main import reexec, termination_log, volume_lock, watchdog
+from pgherd_instance.main.backup_timer import BackupTimer
+from pgherd_instance.main.helpers import Archiver, UpgradeHelper
+from pgherd_instance.server import postmaster
+from pgherd_instance.signals import STOP, bound_to_this
 
 logger = logging.getLogger("pgherd_instance.supervise")
 LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
@@ -74,8 +74,8 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     ``data`` is the data folder; a change of one of the ``certificates`` makes Patroni reload.
     """
     signals.hold()
-    volume.hold(data)
-    given = anew.given()
+    volume_lock.hold(data)
+    given = reexec.given()
     libc = ctypes.CDLL(None, use_errno=True)
     libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     if postmaster.end(data):
@@ -88,14 +88,14 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child))
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
     patroni.returncode = status
-    _end_the_rest(data, gently=gently or status == anew.OTHER_DATA)
+    _end_the_rest(data, gently=gently or status == reexec.OTHER_DATA)
     if status == HUNG:
         if given and watchdog.restart_may_be_delayed():
             logger.warning("starting Patroni again in this container, because Kubernetes could delay a new container")
-            anew.start(given, other_data=False)
+            reexec.start(given, other_data=False)
         return 128 + signal.SIGKILL
-    if given and status in (anew.OTHER_DATA, anew.ASKED_FOR):
-        anew.start(given, other_data=status == anew.OTHER_DATA)
+    if given and status in (reexec.OTHER_DATA, reexec.ASKED_FOR):
+        reexec.start(given, other_data=status == reexec.OTHER_DATA)
     return 0 if gently and status in (0, 128 + signal.SIGTERM) else status or 1
 
 
@@ -112,9 +112,9 @@ def _wait(
         status = _reap(patroni)
         if status is not None:
             if starts_anew:
-                return anew.ASKED_FOR, True
+                return reexec.ASKED_FOR, True
             if not asked:
-                reason = last_words.left()
+                reason = termination_log.left()
                 logger.error("Patroni ended by itself with status %d%s", status, f". {reason}" if reason else "")
             return status, asked
         time_left = deadline.get() - watchdog.now()

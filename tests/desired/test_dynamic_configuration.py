@@ -16,8 +16,8 @@ from pgherd.desired.advice.advice import advice
 from pgherd.desired.patroni.dynamic_configuration import Keys, configuration_patch, managed_keys
 from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
-from pgherd_instance.configuration import configure
-from pgherd_instance.environment import parse
+from pgherd_instance.config.configuration import configure
+from pgherd_instance.config.environment import parse
 
 #: What a fresh cluster of the minimal manifest reports.
 FRESH: dict[str, Any] = {

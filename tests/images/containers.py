@@ -74,8 +74,8 @@ def mounted(name: str) -> Iterator[Path]:
 def outdated(root: Path, name: str) -> str:
     """Why the image was not built from this checkout, with the cure; empty when it was."""
     image = name.partition("-")[0]
-    pooler = ("pgherd_instance/pooler.py", "pgherd_instance/pooler_gate.py") if image == "pooler" else ()
-    pairs = {ROOT / "src" / file: root / "usr/lib/pgherd" / file for file in pooler}
+    pooler = (ROOT / "src/pgherd_pooler").glob("*.py") if image == "pooler" else ()
+    pairs = {file: root / "usr/lib/pgherd/pgherd_pooler" / file.name for file in pooler}
     for package in {"postgres": ("pgherd_instance", "pgarchive"), "operator": ("pgherd",)}.get(image, ()):
         source = ROOT / "src" / package
         there = root / "opt/pgherd/lib/python3.13/site-packages" / package

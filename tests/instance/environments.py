@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pgherd_instance.machine import Installation, Machine
+from pgherd_instance.config.machine import Installation, Machine
 
 PRELOADED = ("bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user", "timescaledb", "pg_cron")
 LIBRARIES = frozenset({*PRELOADED, "pg_stat_kcache", "pg_mon"})

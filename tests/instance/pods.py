@@ -24,7 +24,7 @@ from instance.api_server import ApiServer
 from localkube.node import processes
 from localkube.node.sandbox import Sandbox, probe
 from pauses import pauses
-from pgherd_instance.wal_environment import FOLDER, ON_THIS_MACHINE
+from pgherd_instance.config.wal_environment import FOLDER, ON_THIS_MACHINE
 from postgresql_server import binaries
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))

@@ -16,7 +16,7 @@ from instance import api_server
 from instance.pods import Pod, Pods, running, wait
 from pgarchive import proof
 from pgarchive.archive import backups, open_archive
-from pgherd_instance.wal_environment import ON_THIS_MACHINE
+from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("instance-archives")]
 

@@ -13,8 +13,8 @@ import pytest
 from archive.timelines import contents, full_backup, time_of
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.numbers import USUAL_SCHEDULE as SCHEDULE
-from pgherd_instance import archive_facts, connection
-from pgherd_instance.base_backups import (
+from pgherd_instance.archive import archive_status
+from pgherd_instance.archive.base_backups import (
     PATIENCE,
     Plan,
     Settings,
@@ -24,7 +24,8 @@ from pgherd_instance.base_backups import (
     settings_of,
     turn_of,
 )
-from pgherd_instance.from_archive import Leader, too_far
+from pgherd_instance.data.from_archive import Leader, too_far
+from pgherd_instance.server import connection
 
 LAST = datetime(2026, 1, 5, 1, tzinfo=UTC)
 NEXT = LAST + timedelta(days=1)
@@ -110,35 +111,35 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
     data, file = tmp_path / "data", tmp_path / "patroni.yml"
     file.write_text(json.dumps({"postgresql": {"data_dir": str(data)}}))
     monkeypatch.setenv(connection.PATRONI_YML, str(file))
-    archive_facts.request_backup(["first"])
-    assert archive_facts.read(data) == {"wanted": True, "requested": "first"}
-    archive_facts.note_backups(data, SINCE, "first")
-    facts = archive_facts.read(data)
+    archive_status.request_backup(["first"])
+    assert archive_status.read(data) == {"wanted": True, "requested": "first"}
+    archive_status.note_backups(data, SINCE, "first")
+    facts = archive_status.read(data)
     assert (facts["answered"], "wanted" in facts) == ("first", False)
-    archive_facts.request_backup(["first"])
-    assert archive_facts.requested(data) == ""
+    archive_status.request_backup(["first"])
+    assert archive_status.requested(data) == ""
 
-    archive_facts.request_backup(["second"])
-    archive_facts.note_backups(data, SINCE)
-    assert archive_facts.requested(data) == "second", "a scheduled backup had begun before"
-    archive_facts.note_failure(data, "no room", "second")
-    facts = archive_facts.read(data)
+    archive_status.request_backup(["second"])
+    archive_status.note_backups(data, SINCE)
+    assert archive_status.requested(data) == "second", "a scheduled backup had begun before"
+    archive_status.note_failure(data, "no room", "second")
+    facts = archive_status.read(data)
     assert (facts["answered"], facts["unsaved"], "wanted" in facts) == ("second", "no room", False)
-    archive_facts.request_backup([])
-    assert archive_facts.requested(data)
+    archive_status.request_backup([])
+    assert archive_status.requested(data)
 
 
 def test_a_full_backup_in_place_of_an_increment_says_why(tmp_path: Path) -> None:
     full = replace(SINCE.backups[-1], no_increment="summarize_wal is off")
-    archive_facts.note_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
-    assert archive_facts.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
+    archive_status.note_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
+    assert archive_status.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
 
 
 def test_what_was_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     """WAL is missing between the two backups."""
     backups = [full_backup(20), full_backup(40)]
-    archive_facts.note_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
-    facts = archive_facts.read(tmp_path / "data")
+    archive_status.note_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
+    facts = archive_status.read(tmp_path / "data")
     assert facts["since"] == backups[0].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
     ((_, end),) = facts["gaps"]
     assert end == backups[1].finished.strftime("%Y-%m-%dT%H:%M:%SZ")

@@ -13,9 +13,9 @@ from instance.pods import Pod, Pods, wait
 from localkube.node.packages import MAJORS
 from object_stores import Servers
 from pgarchive.store import open_store
-from pgherd_instance.clone import from_archive
-from pgherd_instance.connection import PATRONI_YML
+from pgherd_instance.data.clone import from_archive
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server.connection import PATRONI_YML
 from postgresql_server import binaries
 from scripted_store import NO_BACKEND, RESET, SLOW_DOWN, Fault, scripted_store
 

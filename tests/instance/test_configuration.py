@@ -13,10 +13,10 @@ import yaml
 from instance import environments
 from instance.environments import A, B, C, machine
 from pgarchive.archiver import ask
-from pgherd_instance.configuration import configure
-from pgherd_instance.environment import parse
+from pgherd_instance.config.configuration import configure
+from pgherd_instance.config.environment import parse
+from pgherd_instance.config.machine import Installation
 from pgherd_instance.errors import ConfigurationError
-from pgherd_instance.machine import Installation
 
 GOLDEN = Path(__file__).parent / "golden"
 ASK = f"{sys.executable} -I -S {ask.__file__} /run/postgresql/.s.archiver /run/etc/wal-e.d/env"

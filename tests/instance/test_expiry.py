@@ -15,7 +15,7 @@ from archive.databases import place
 from archive.test_servers import MAJOR, Pod, initialise
 from google_storage import Faults, google_storage
 from pgarchive.archive import look, open_archive
-from pgherd_instance.connection import PATRONI_YML
+from pgherd_instance.server.connection import PATRONI_YML
 
 pytestmark = pytest.mark.cluster
 

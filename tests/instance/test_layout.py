@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from instance.environments import A
-from pgherd_instance.environment import parse
-from pgherd_instance.layout import write_archives, write_scripts
-from pgherd_instance.preload import extensions
+from pgherd_instance.config.defaults import extensions
+from pgherd_instance.config.environment import parse
+from pgherd_instance.main.layout import write_archives, write_scripts
 
 
 def test_what_runs_after_an_extension_is_where_pgextwlist_looks(tmp_path: Path) -> None:

@@ -14,10 +14,10 @@ from google_storage import Storage, google_storage
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
 from pgarchive.store import open_store
-from pgherd_instance import dump_files
-from pgherd_instance.dumps import outdated, variables
+from pgherd_instance.dumps import dump_files
+from pgherd_instance.dumps.dump_store import outdated, variables
+from pgherd_instance.dumps.logical_backup import sources
 from pgherd_instance.errors import ConfigurationError, InstanceError
-from pgherd_instance.logical_backup import sources
 
 SCOPE = {"SCOPE": "acid-a"}
 

@@ -14,9 +14,9 @@ from typing import Self
 
 import psycopg
 import pytest
+from instance.test_room import fill
 
 from instance.pods import DCS, INITDB, Pod, Pods, wait
-from instance.test_room import fill
 from instance.test_upgrade import (
     DEATHS,
     SOURCE,
@@ -32,10 +32,10 @@ from instance.test_upgrade import (
     upgrade,
 )
 from localkube.node import limited_volumes
-from pgherd_instance import postmaster
-from pgherd_instance.environment import Role
-from pgherd_instance.upgrade.alone import COPY
+from pgherd_instance.config.environment import Role
+from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade.follow import takes_copy
+from pgherd_instance.upgrade.lock import COPY
 from pgherd_instance.upgrade.place import Place
 from postgresql_server import binaries
 

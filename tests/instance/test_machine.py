@@ -11,13 +11,13 @@ import pytest
 import yaml
 
 from instance.environments import A, machine
-from pgherd_instance import certificates, layout
-from pgherd_instance.configuration import configure
-from pgherd_instance.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.configuration import configure
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.machine import cgroup_limit, data_version, has_locale, installations, memory
+from pgherd_instance.config.paths import SOCKET_PATH_LIMIT, Paths
+from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.errors import ConfigurationError
-from pgherd_instance.machine import cgroup_limit, data_version, has_locale, installations, memory
-from pgherd_instance.paths import SOCKET_PATH_LIMIT, Paths
-from pgherd_instance.process import patroni_environment
+from pgherd_instance.main import certificates, layout
 
 GIB = 1024**3
 

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from instance.environments import A, machine
-from pgherd_instance.encoding import candidates, initdb
-from pgherd_instance.environment import parse
-from pgherd_instance.merge import initdb_options, merged
+from pgherd_instance.config.encoding import candidates, initdb
+from pgherd_instance.config.environment import parse
+from pgherd_instance.config.merge import initdb_options, merged
 
 GENERATED: list[Any] = [{"encoding": "UTF8"}, {"locale": "en_US.UTF-8"}, "data-checksums"]
 

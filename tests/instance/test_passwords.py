@@ -8,8 +8,8 @@ import psycopg
 import pytest
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import passwords
-from pgherd_instance.environment import Role
+from pgherd_instance.config.environment import Role
+from pgherd_instance.server import passwords
 from postgresql_server import Server, running_server
 
 

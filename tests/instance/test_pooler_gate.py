@@ -21,8 +21,8 @@ import pytest
 from instance.pods import free_address
 from localkube.node.sandbox import probe
 from pgbouncer_server import program
-from pgherd_instance.pooler import whole_cpus
-from pgherd_instance.pooler_gate import PORT, sign
+from pgherd_pooler.gate import PORT, sign
+from pgherd_pooler.pgbouncer import whole_cpus
 from postgresql_server import SUPERUSER_PASSWORD, Server, binaries, free_port, running_server
 
 HOST = free_address()
@@ -82,7 +82,7 @@ def pod(server: Server) -> Iterator[tuple[int, int]]:
         "CONNECTION_POOLER_PORT": str(port),
         "CONNECTION_POOLER_PROCESSES": "2",
     }
-    command = [*sandbox.become, sandbox.python, "-m", "pgherd_instance.pooler"]
+    command = [*sandbox.become, sandbox.python, "-m", "pgherd_pooler"]
     process = subprocess.Popen(command, env=environment, cwd="/")
     try:
         deadline = time.monotonic() + 120

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance import read_archive
+from pgherd_instance.archive import read_archive
 
 
 def test_the_archive_with_the_newest_data_counts_and_not_the_one_with_the_newest_backup() -> None:

@@ -108,7 +108,7 @@ def test_patroni_is_told_when_the_main_process_is_killed(tmp_path: Path) -> None
 # A Patroni that renews once and then stands still; its PostgreSQL is the orphan.
 STANDSTILL = f"""{ORPHAN} exec {sys.executable} -c '
 import os, time
-from pgherd_instance.watchdog import VARIABLE, Deadline, now
+from pgherd_instance.main.watchdog import VARIABLE, Deadline, now
 Deadline(int(os.environ[VARIABLE])).set(now() + float(os.environ["SECONDS"]))
 print("up", file=open("up", "w"), flush=True)
 time.sleep(1000)

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 import yaml
+from instance.test_past import archived
 
 from instance.pods import Pods, wait
-from instance.test_past import archived
 from instance.test_upgrade import archives
 from pgarchive.archive import backups, open_archive
-from pgherd_instance import clone
-from pgherd_instance.archiving import FROM_ARCHIVE
-from pgherd_instance.connection import PATRONI_YML
+from pgherd_instance.config.archive_settings import FROM_ARCHIVE
+from pgherd_instance.data import clone
+from pgherd_instance.server.connection import PATRONI_YML
 from pgherd_instance.upgrade import timelines
 
 

@@ -19,7 +19,7 @@ import pytest
 from instance.pods import DCS, INITDB, Pod, Pods, wait
 from localkube.node.packages import MAJORS
 from localkube.node.sandbox import Sandbox
-from pgherd_instance.upgrade import statistics
+from pgherd_instance.upgrade import finish
 from postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster]
@@ -102,8 +102,8 @@ def sockets(pod: Pod) -> str:
 
 def test_statistics_that_were_carried_over_are_not_replaced_by_worse_ones() -> None:
     """As the page of pg_upgrade says for each version."""
-    assert statistics.calls("17") == (("--analyze-in-stages",),)
-    assert statistics.calls("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
+    assert finish.analyze_options("17") == (("--analyze-in-stages",),)
+    assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
 
 
 def test_upgrade_and_back(pods: Pods) -> None:

@@ -9,8 +9,8 @@ import pytest
 
 from instance.environments import A, B, C
 from pgarchive.environment import read
-from pgherd_instance.environment import parse
-from pgherd_instance.wal_environment import CLONE, OWN, STANDBY, folder, has_folder, variables, write
+from pgherd_instance.config.environment import parse
+from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, folder, has_folder, variables, write
 
 HERE = {"PGHERD_BUCKETS": "/srv", "WAL_BUCKET_SCOPE_PREFIX": ""}
 

@@ -29,7 +29,7 @@ class Clients:
 class PoolerPods:
     """Where PgBouncer of the primary's pooler runs, and the password of the poolers' role.
 
-    ``gates`` are pairs of address and port (:mod:`pgherd_instance.pooler_gate`).
+    ``gates`` are pairs of address and port (:mod:`pgherd_pooler.gate`).
     """
 
     cluster: Key

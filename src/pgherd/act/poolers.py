@@ -1,6 +1,6 @@
 """Clients of the poolers wait between two transactions while the primary changes, and notice nothing but the time.
 
-Only pods of our own image can do that (``src/pgherd_instance/pooler_gate.py`` has the protocol). Others do not answer,
+Only pods of our own image can do that (``src/pgherd_pooler/gate.py`` has the protocol). Others do not answer,
 and their clients lose their connections, as without a pooler. A gate opens by itself, whatever becomes of the operator.
 """
 

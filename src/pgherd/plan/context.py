@@ -82,7 +82,7 @@ def build_context(
 
 def _pod_version(observed: Observed) -> str:
     """After an upgrade by the reference's image that of the data, because its new members copy with the programs of
-    ``PGVERSION``. Ours ask the others (``pgherd_instance.cluster``)."""
+    ``PGVERSION``. Ours ask the others (``pgherd_instance.main.cluster_version``)."""
     if any(SCRIPT in instance.annotations for instance in observed.instances):
         return max(observed.pod_version, observed.server_version, key=lambda version: int(version or 0))
     return observed.pod_version

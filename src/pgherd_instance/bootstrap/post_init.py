@@ -16,9 +16,9 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import backup_timer
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher
+from pgherd_instance.main import backup_timer
 
 logger = logging.getLogger(__name__)
 

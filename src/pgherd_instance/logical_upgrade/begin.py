@@ -8,8 +8,9 @@ from __future__ import annotations
 import argparse
 import time
 
-from pgherd_instance import postmaster, tablespaces
+from pgherd_instance.data import tablespaces
 from pgherd_instance.logical_upgrade import preparation
+from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade import checks
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.place import Place, remove, require_none_kept

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import psycopg
 
+from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.logical_upgrade import publisher, subscriber, way_back
+from pgherd_instance.logical_upgrade import publisher, rollback, subscriber
 from pgherd_instance.logical_upgrade.preparation import reach, server_beside
 from pgherd_instance.logical_upgrade.subscriber import PORT
-from pgherd_instance.replay import private_server
-from pgherd_instance.upgrade.alone import SLOTS
 from pgherd_instance.upgrade.journal import Journal
+from pgherd_instance.upgrade.lock import SLOTS
 from pgherd_instance.upgrade.place import Place
 
 PATIENCE = 30.0
@@ -58,7 +58,7 @@ def complete(place: Place, entry: Journal) -> str:
                 subscriber.end(new)
                 if int(entry.target) > int(entry.source):
                     position = publisher.publish(new, holds=False)
-                    way_back.write(place, way_back.Note(place.kept(entry.source).name, position))
+                    rollback.write(place, rollback.Note(place.kept(entry.source).name, position))
     except (InstanceError, psycopg.Error) as error:
         return f"the last changes did not reach the new version: {str(error).strip()}"
     return ""

@@ -11,7 +11,7 @@ from psycopg import sql
 
 from pgherd_instance.logical_upgrade import publisher
 from pgherd_instance.logical_upgrade.publisher import NAME, Server, connected
-from pgherd_instance.upgrade.alone import SLOTS
+from pgherd_instance.upgrade.lock import SLOTS
 from pgherd_instance.upgrade.obstacles import Obstacle, in_database
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"

@@ -19,15 +19,16 @@ from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import connection, postmaster, room
-from pgherd_instance.copied_data import Copy
+from pgherd_instance.data import disk_space
+from pgherd_instance.data.copied_data import Copy
+from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, subscriber
 from pgherd_instance.logical_upgrade.publisher import COPY_SLOT, connected
 from pgherd_instance.logical_upgrade.subscriber import PORT
-from pgherd_instance.replay import private_server
-from pgherd_instance.upgrade import alone
-from pgherd_instance.upgrade.alone import FOLLOWS, PUBLISHED
+from pgherd_instance.server import connection, postmaster
+from pgherd_instance.upgrade import lock
+from pgherd_instance.upgrade.lock import FOLLOWS, PUBLISHED
 from pgherd_instance.upgrade.place import Place, major_of, remove_new, run
 
 logger = logging.getLogger(__name__)
@@ -79,7 +80,7 @@ def while_there_is_room(place: Place) -> Iterator[None]:
 
     def watch() -> None:
         while not ended.wait(PAUSE):
-            if not room.measure(place.data.parent).takes(0):
+            if not disk_space.measure(place.data.parent).takes(0):
                 os.kill(os.getpid(), signal.SIGUSR2)
                 return
 
@@ -215,7 +216,7 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
         behind, connected_all = publisher.behind(source.conninfo)
         if connected_all and behind <= CLOSE:
             return
-        if not room.measure(place.data.parent).takes(0):
+        if not disk_space.measure(place.data.parent).takes(0):
             raise InstanceError(f"{FULL}, and the server beside lacks {behind >> 20} MiB")
         say(f"the new version catches up: {behind >> 20} MiB are left; clients work")
         time.sleep(PAUSE)
@@ -224,7 +225,7 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
 def clean_up(_: Sequence[str]) -> int:
     """Nobody needs any more what an upgrade published and copied. Returns the exit status of the program."""
     place = Place.configured(connection.patroni())
-    with alone.held(place.folder) as is_alone:
+    with lock.held(place.folder) as is_alone:
         if is_alone and not (place.folder / FOLLOWS).exists():
             postmaster.end(place.new)
             forget(place, Source.here(""))

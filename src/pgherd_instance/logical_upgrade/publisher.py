@@ -1,7 +1,7 @@
 """What the primary gives to the new server: a publication, and a slot in each database that remembers its position.
 
 A slot keeps WAL until the new server has it. When Patroni starts, it drops every slot that it does not know, but leaves
-these alone while somebody needs them (:mod:`pgherd_instance.patroni.upgrade_slots`).
+these alone while somebody needs them (:mod:`pgherd_instance.patroni.upgrades`).
 
 Logical replication carries rows, not definitions. So an event trigger refuses to change definitions while the new
 version follows. It looks for the slots, and without them it lets everything pass: whatever becomes of an upgrade,
@@ -21,7 +21,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.upgrade.alone import SLOTS
+from pgherd_instance.upgrade.lock import SLOTS
 
 NAME = "pgherd_upgrade"
 """Of the publication, the subscription, the event triggers and their schema."""

@@ -1,6 +1,6 @@
 """Patroni as it runs in our pods: the original, in one process with the few changes below.
 
-* ``keepalive``: the supervisor is its watchdog (:mod:`pgherd_instance.watchdog`);
+* ``keepalive``: the supervisor is its watchdog (:mod:`pgherd_instance.main.watchdog`);
 * ``bootstrap``: a bootstrap goes on when the Kubernetes API is away meanwhile;
 * ``renewal``: data that cannot follow the leader any more are copied anew, among them those that ``divergence`` finds;
 * ``replayed_settings``: a replica starts with settings that old WAL wants, so that it can replay it;

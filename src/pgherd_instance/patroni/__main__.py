@@ -10,8 +10,7 @@ from importlib import import_module
 
 CHANGES = (
     "access",
-    "archive_mode",
-    "archive_tag",
+    "archive",
     "bootstrap",
     "defaults",
     "failed_start",
@@ -19,11 +18,10 @@ CHANGES = (
     "keepalive",
     "leader_key",
     "missed_settings",
-    "other_data",
-    "renewal",
+    "upgrades",
+    "reinitialize",
     "replayed_settings",
     "termination",
-    "upgrade_slots",
     "wal_summaries",
 )
 """Modules beside this one, each with a function ``install``."""
@@ -31,9 +29,9 @@ CHANGES = (
 
 def main() -> int:
     """Run Patroni with our changes."""
-    from pgherd_instance.patroni import quickness
+    from pgherd_instance.patroni import startup_time
 
-    quickness.install()
+    startup_time.install()
 
     from patroni.__main__ import main as patroni
 

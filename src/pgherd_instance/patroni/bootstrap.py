@@ -8,7 +8,7 @@ is led to this database until it holds the leader's lock, which wants the API ag
 
 **The pod dies.** The key that does not expire keeps everybody waiting then, the pod itself included when it is back.
 And a folder in which ``initdb`` had not finished is started as if it were a database. So ``initdb`` works beside the
-data folder, and the member takes back a key of its own (:mod:`pgherd_instance.new_data`). It never takes that of
+data folder, and the member takes back a key of its own (:mod:`pgherd_instance.data.new_data`). It never takes that of
 another: two that make the cluster at once would exchange it for an empty one under its first clients.
 
 Tests start a real Patroni without an API during its bootstrap, and kill it; one that does not need this any more shows
@@ -27,7 +27,8 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.postgresql import Postgresql
 
-from pgherd_instance import backup_timer, new_data
+from pgherd_instance.data import new_data
+from pgherd_instance.main import backup_timer
 
 
 def install() -> None:

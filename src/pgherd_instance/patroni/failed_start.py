@@ -3,7 +3,7 @@ its container.
 
 Patroni only reports ``start failed`` or ends with a traceback. The tag reaches the operator as the others do, with the
 member's entry in Patroni's store. A failed bootstrap ends the container, so Kubernetes reports the reason
-(:mod:`pgherd_instance.last_words`).
+(:mod:`pgherd_instance.main.termination_log`).
 
 PostgreSQL's standard error passes through a pipe until its logging collector runs, and a thread copies it to the
 container's log. Without a collector the whole log would pass through it, and a Patroni that stands still would stop the
@@ -28,8 +28,8 @@ from patroni.ha import Ha
 from patroni.postgresql import Postgresql, postmaster
 from patroni.postgresql.misc import PostgresqlState
 
-from pgherd_instance import last_words
-from pgherd_instance.patroni.quickness import start_postmaster
+from pgherd_instance.main import termination_log
+from pgherd_instance.patroni.startup_time import start_postmaster
 
 TAG = "start_failed"
 KEPT_LINES = 200
@@ -49,7 +49,7 @@ class LastStart:
     def begin(self, folder: Path) -> None:
         """``folder``: where PostgreSQL's log files are."""
         self._lines = deque(maxlen=KEPT_LINES)
-        self._folder, self._sizes = folder, last_words.sizes(folder)
+        self._folder, self._sizes = folder, termination_log.sizes(folder)
 
     def listen(self, pipe: Connection) -> None:
         """Copy what comes, until PostgreSQL and its logging collector have ended."""
@@ -68,7 +68,7 @@ class LastStart:
         """Why it failed; empty if that was not written anywhere."""
         if self._reader is not None:
             self._reader.join(timeout=0.5)
-        return last_words.of_files(self._folder, self._sizes) or last_words.of_lines(tuple(self._lines))
+        return termination_log.of_files(self._folder, self._sizes) or termination_log.of_lines(tuple(self._lines))
 
 
 def install() -> None:
@@ -82,7 +82,7 @@ def install() -> None:
         last.begin(Path(self.data_dir, str(parameters.get("log_directory") or "log")))
         started = start(self, *arguments, **options)
         if started:
-            last_words.leave("")
+            termination_log.leave("")
         return started
 
     def launch_heard(command: str, data: str, configuration: str, options: list[str]) -> Any:
@@ -100,12 +100,12 @@ def install() -> None:
     def with_reason(self: Any) -> dict[str, Any]:
         reason = last.reason() if self.state_handler.state in DOWN else ""
         if reason:
-            last_words.leave(f"PostgreSQL does not start: {reason}")
+            termination_log.leave(f"PostgreSQL does not start: {reason}")
         return {**tags(self), **({TAG: reason} if reason else {})}
 
     def give_up(self: Any) -> None:
         if reason := last.reason():
-            last_words.leave(f"PostgreSQL does not start: {reason}")
+            termination_log.leave(f"PostgreSQL does not start: {reason}")
         cancel(self)
 
     postmaster.PostmasterProcess.start = staticmethod(launch_heard)

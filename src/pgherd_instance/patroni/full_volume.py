@@ -1,4 +1,5 @@
-"""A database whose volume is nearly full reads only, until there is room again (:mod:`pgherd_instance.room`).
+"""A database whose volume is nearly full reads only, until there is room again
+(:mod:`pgherd_instance.data.disk_space`).
 
 A thread looks each second, because a fast writer fills a small volume between two rounds of Patroni. It only wakes
 Patroni, which then writes the parameter into its configuration of PostgreSQL as it does with any other one. So nothing
@@ -18,7 +19,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.postgresql.config import ConfigHandler
 
-from pgherd_instance import room
+from pgherd_instance.data import disk_space
 
 logger = logging.getLogger(__name__)
 
@@ -36,8 +37,8 @@ class Guard:
 
     def __init__(self) -> None:
         self.refuses = self.told = False
-        self._growth = room.Growth()
-        self._volume: room.Volume | None = None
+        self._growth = disk_space.Growth()
+        self._volume: disk_space.Volume | None = None
         self._thread: threading.Thread | None = None
 
     def watch(self, ha: Any) -> None:
@@ -50,12 +51,12 @@ class Guard:
         folder = Path(ha.state_handler.data_dir).parent
         while True:
             try:
-                self._look(ha, room.measure(folder))
+                self._look(ha, disk_space.measure(folder))
             except OSError as error:
                 logger.warning("the room on %s is not known: %s", folder, error.strerror)
             time.sleep(EVERY)
 
-    def _look(self, ha: Any, volume: room.Volume) -> None:
+    def _look(self, ha: Any, volume: disk_space.Volume) -> None:
         self._volume = volume
         self._growth.note(volume, datetime.now(UTC))
         refuses = volume.refuses_writes(already=self.refuses)
@@ -89,7 +90,7 @@ class Guard:
         if self._volume is None:
             return {}
         full = self._growth.full_at(datetime.now(UTC))
-        return {TAG: room.tag(self._volume, full, read_only=self.told)}
+        return {TAG: disk_space.tag(self._volume, full, read_only=self.told)}
 
 
 def install() -> None:

@@ -1,8 +1,8 @@
 """Patroni's side of the watchdog: tells the supervisor until when the primary may live.
 
-:mod:`pgherd_instance.watchdog` has the theory. Patroni calls ``keepalive`` after each successful renewal of the leader
-lock; we note the moment before it was sent. A user who names a watchdog of his own in Patroni's section ``watchdog``
-gets that one, and ``mode: off`` switches ours off too.
+:mod:`pgherd_instance.main.watchdog` has the theory. Patroni calls ``keepalive`` after each successful renewal of the
+leader lock; we note the moment before it was sent. A user who names a watchdog of his own in Patroni's section
+``watchdog`` gets that one, and ``mode: off`` switches ours off too.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.watchdog.base import WatchdogBase, WatchdogConfig
 
-from pgherd_instance.watchdog import NEVER, VARIABLE, Deadline, now
+from pgherd_instance.main.watchdog import NEVER, VARIABLE, Deadline, now
 
 # Whatever of Patroni takes or renews the right to lead. After each of them Patroni calls ``open`` or ``keepalive``.
 RENEWALS = ("acquire_lock", "update_lock", "check_failsafe_topology", "post_bootstrap")

@@ -8,9 +8,10 @@ import psycopg
 from patroni.dcs import Cluster
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import connection, room, tablespaces
+from pgherd_instance.data import disk_space, tablespaces
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import obstacles as logical_obstacles
+from pgherd_instance.server import connection
 from pgherd_instance.upgrade import obstacles, own_extensions, slots
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.new_cluster import make
@@ -94,7 +95,7 @@ def keeper(place: Place, store: Store) -> tuple[str, str]:
         return "", "there is no replica"
     if tablespaces.are_there(place.data):
         return "", "a copy beside it would need the same folders of the tablespaces"
-    if not room.measure(place.data.parent).takes(needed):
+    if not disk_space.measure(place.data.parent).takes(needed):
         return "", "the volumes have no room for a second copy"
     return max(replicas, key=lambda name: (len(name), name)), ""
 
@@ -104,7 +105,7 @@ def lacking_room(place: Place, conninfo: str, *, copies: bool) -> list[str]:
     with psycopg.connect(conninfo, autocommit=True) as server:
         row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()
         size = server.execute(DATABASES).fetchone() if copies else None
-    volume = room.measure(place.data.parent)
+    volume = disk_space.measure(place.data.parent)
     needed = 2 * (NEW_CATALOGS + PER_DATABASE * int(str(row[0] if row else 1)))
     if size:
         needed += int(str(size[0])) + int(2 * volume.reserve)

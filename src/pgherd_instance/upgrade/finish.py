@@ -1,11 +1,14 @@
 """After the promotion of an upgraded primary: statistics, extensions, and the former folder goes.
 
 Clients work already. A crash repeats all of it, which harms nothing.
+
+The planner's statistics after an upgrade, which clients need for fast queries.
 """
 
 from __future__ import annotations
 
 import logging
+import os
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -15,9 +18,9 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import connection, passwords
 from pgherd_instance.bootstrap.post_init import UPDATED_HERE
-from pgherd_instance.upgrade import journal, statistics
+from pgherd_instance.server import connection, passwords
+from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.place import Place, remove
 from pgherd_instance.upgrade.store import Store
@@ -57,7 +60,7 @@ def main(_: Sequence[str]) -> int:
         return 0
     complaints = _update_extensions(make_conninfo(**server))
     if not entry.logical:  # else they were made beforehand
-        complaints += statistics.make(server, entry.target)
+        complaints += update_statistics(server, entry.target)
     remove(place.old)
     since = "again, with all that was written since" if entry.beside else "since the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} serves {since}", *complaints])
@@ -96,3 +99,25 @@ def _ask_for_a_backup(place: Place) -> None:
     archiver = place.data.with_name("archiver")
     if archiver.is_dir():
         (archiver / "backup-wanted").touch()
+
+
+def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
+    """Options of ``vacuumdb``, one call after the other. Each stage makes better plans for all tables before the next
+    one begins.
+
+    ``pg_upgrade`` carries statistics over from 18 on. The first stage would replace these by worse ones, so it is only
+    for tables without any.
+    """
+    if int(major) < 18:
+        return (("--analyze-in-stages",),)
+    return ("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",)
+
+
+def update_statistics(server: dict[str, str], major: str) -> list[str]:
+    """What went wrong; ``server``: libpq's keywords."""
+    environment, complaints = {**os.environ, "PGPASSWORD": server.pop("password")}, []
+    for options in analyze_options(major):
+        analyze = ["vacuumdb", "--all", *options, "--quiet", "--maintenance-db", make_conninfo(**server)]
+        if status := subprocess.run(analyze, env=environment, stdin=subprocess.DEVNULL).returncode:
+            complaints.append(f"vacuumdb --all {' '.join(options)} ended with {status}; run it again")
+    return complaints

@@ -29,11 +29,11 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
-from pgherd_instance import room
+from pgherd_instance.data import disk_space
 from pgherd_instance.errors import ConfigurationError
 from pgherd_instance.upgrade import journal, lineage, snapshot
-from pgherd_instance.upgrade.alone import CATCHES_UP, COPY, FOLLOWS
 from pgherd_instance.upgrade.journal import Journal, Phase
+from pgherd_instance.upgrade.lock import CATCHES_UP, COPY, FOLLOWS
 from pgherd_instance.upgrade.place import CONTROL, Place, control, identifier, is_spare, kept, major_of, remove, run
 from pgherd_instance.upgrade.replaced import FILE, Replaced
 from pgherd_instance.upgrade.store import Store, wait
@@ -105,8 +105,8 @@ def follow(place: Place, store: Store) -> None:
 
 
 def takes_copy(place: Place, wanted: str, own: str) -> bool:
-    """Whether this replica had the new version beforehand (:mod:`pgherd_instance.logical_upgrade.copies`). A copy that
-    nobody wants goes. While the store names no data, nobody knows which ones count, and both stay."""
+    """Whether this replica had the new version beforehand (:mod:`pgherd_instance.logical_upgrade.replica_copies`). A
+    copy that nobody wants goes. While the store names no data, nobody knows which ones count, and both stay."""
     note = place.folder / COPY
     if not note.exists() or not wanted.isdigit():
         return False
@@ -184,7 +184,7 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
     fits = bool(description) and description["identifiers"][0] == own
     returns = int(present) > int(leader.major)
     keeps = returns or (fits and description["keeper"] == store.name)
-    if keeps and room.measure(place.data.parent).takes(leader.size + WAL):
+    if keeps and disk_space.measure(place.data.parent).takes(leader.size + WAL):
         logger.warning("the data of PostgreSQL %s are kept; the leader is copied anew", present)
         for folder in kept(place):
             remove(folder)
@@ -205,7 +205,7 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
 
 def _keep_replaced(place: Place, own: str, leader: Leader) -> None:
     """The data here may have rows that no other member has, so they are never removed for a copy of the leader."""
-    if not room.measure(place.data.parent).takes(leader.size + WAL):
+    if not disk_space.measure(place.data.parent).takes(leader.size + WAL):
         raise ConfigurationError(
             str(place.data),
             "was replaced by an earlier moment, and the volume has no room for a copy of that beside it",

@@ -16,9 +16,9 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import connection
 from pgherd_instance.bootstrap import post_init
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server import connection
 from pgherd_instance.upgrade.place import Place
 
 logger = logging.getLogger(__name__)

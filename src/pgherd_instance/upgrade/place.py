@@ -14,8 +14,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from pgherd_instance import tablespaces
-from pgherd_instance.environment import Environment, Role
+from pgherd_instance.config.environment import Environment, Role
+from pgherd_instance.data import tablespaces
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.signals import WATCHED
 

@@ -19,10 +19,10 @@ from dataclasses import replace
 import psycopg
 
 from pgarchive.progress import listening
-from pgherd_instance import connection
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.logical_upgrade import begin, copies, way_back
-from pgherd_instance.upgrade import alone, checks, journal, own_extensions, past, without_server
+from pgherd_instance.logical_upgrade import begin, replica_copies, rollback
+from pgherd_instance.server import connection
+from pgherd_instance.upgrade import checks, journal, lock, own_extensions, restore_in_place, without_server
 from pgherd_instance.upgrade.follow import tell
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.place import Place, kept, major_of, remove
@@ -47,14 +47,14 @@ def main(arguments: Sequence[str]) -> int:
     if options.confirm:
         return _confirm(place, store)
     if options.give_up:
-        alone.end_holder(place.folder)
+        lock.end_holder(place.folder)
         return 0
     if options.go:
         begin.say_go(place)
         return 0
     signal.signal(signal.SIGTERM, _given_up)
     wish, way = _wish(place, options)
-    with alone.held(place.folder) as is_alone:
+    with lock.held(place.folder) as is_alone:
         if not is_alone or _goes_on(place, wish):
             logger.warning("an upgrade of this member is being prepared already")
             return 1
@@ -104,7 +104,7 @@ def _wish(place: Place, options: argparse.Namespace) -> tuple[Journal, Way | Non
     if options.past:
         return replace(wish, target=source, moment=options.past), _turn_back
     if options.back:
-        note = way_back.read(place)
+        note = rollback.read(place)
         if note is None:
             return replace(wish, target=source), None
         former = major_of(place.data.with_name(note.folder))
@@ -112,7 +112,7 @@ def _wish(place: Place, options: argparse.Namespace) -> tuple[Journal, Way | Non
     if int(target) <= int(source):
         return wish, None
     if options.copy:
-        return wish, copies.follow_copy
+        return wish, replica_copies.follow_copy
     return (replace(wish, logical=True), begin.follow_beside) if options.logical else (wish, _in_place)
 
 
@@ -133,20 +133,20 @@ def _turn_back(place: Place, store: Store, wish: Journal, options: argparse.Name
         without_server.prepare(place, store, wish, only_check=options.check)
         return
     checks.require_leader(store)
-    found = past.check(place, wish.moment)
+    found = restore_in_place.check(place, wish.moment)
     if options.check:
         store.report(wish.report("done", f"nothing is in the way: {found}"))
         return
     beside = "the data of that moment are restored beside the present ones, which serve"
     store.report(wish.report("check", beside))
     with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
-        timeline = past.make(place, wish.moment)
+        timeline = restore_in_place.make(place, wish.moment)
     checks.require_leader(store)
     stop_the_server(place, store, replace(wish, timeline=timeline), waits=options.wait)
 
 
 def _confirm(place: Place, store: Store) -> int:
-    way_back.give_up(place)
+    rollback.give_up(place)
     for folder in kept(place):
         remove(folder)
     tell(place, store)

@@ -15,7 +15,7 @@ import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from pgherd_instance import tablespaces
+from pgherd_instance.data import tablespaces
 from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.place import CONTROL, Place

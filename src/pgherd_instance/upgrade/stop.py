@@ -11,8 +11,8 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance import connection
 from pgherd_instance.logical_upgrade import handover
+from pgherd_instance.server import connection
 from pgherd_instance.upgrade import journal, slots
 from pgherd_instance.upgrade.checks import Refused
 from pgherd_instance.upgrade.journal import Journal, Phase

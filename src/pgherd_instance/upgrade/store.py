@@ -116,7 +116,7 @@ class Store:
         """This member keeps whole data of a former version, which can come back; '' when it keeps none any more.
 
         ``spare``: another member has them, too, and returns to them.
-        ``state``: whether they follow the present ones (:mod:`pgherd_instance.logical_upgrade.way_back`).
+        ``state``: whether they follow the present ones (:mod:`pgherd_instance.logical_upgrade.rollback`).
         """
         text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
         if spare:

@@ -6,16 +6,20 @@ version until ``pg_upgrade`` has finished, to the new one from then on.
 
 It may have been away for so long, or unable to reach the store, that the others were let go on with the former data.
 Then the way leads back from every phase, because they have taken writes.
+
+Which data this member starts with, after an upgrade that was interrupted here, or that happened on the leader.
 """
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
+from typing import Any
 
-from pgherd_instance import tablespaces
-from pgherd_instance.logical_upgrade import handover, way_back
-from pgherd_instance.upgrade import journal, lineage, past, snapshot
-from pgherd_instance.upgrade.follow import complete_exchange
+from pgherd_instance.data import tablespaces
+from pgherd_instance.logical_upgrade import handover, rollback
+from pgherd_instance.upgrade import journal, lineage, restore_in_place, snapshot
+from pgherd_instance.upgrade.follow import complete_exchange, follow, tell
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.new_cluster import altered
 from pgherd_instance.upgrade.pg_upgrade import complaint, pg_upgrade
@@ -51,7 +55,7 @@ def carry_on(place: Place, store: Store, entry: Journal) -> None:
         if entry.logical:
             aside = place.kept(entry.source)
         if entry.beside:
-            way_back.forget(place)
+            rollback.forget(place)
         entry = journal.write(place, entry.exchange(origin, aside))
     if entry.phase is Phase.EXCHANGE:
         if not entry.identifiers:
@@ -105,7 +109,7 @@ def _link(place: Place, entry: Journal) -> tuple[Journal, str]:
 def _begin_timeline(place: Place, entry: Journal) -> tuple[Journal, str]:
     """(the journal, why it failed)."""
     entry = journal.write(place, entry.at(Phase.LINK))
-    if reason := past.begin_timeline(place, entry):
+    if reason := restore_in_place.begin_timeline(place, entry):
         return entry, reason
     return journal.write(place, entry.at(Phase.LINKED)), ""
 
@@ -119,9 +123,18 @@ def _return(place: Place, store: Store, entry: Journal, reason: str) -> None:
         marked.replace(place.data / CONTROL)
     remove(place.new)
     if entry.logical and not entry.beside:
-        way_back.forget(place)
+        rollback.forget(place)
     if entry.target != entry.source:
         tablespaces.remove(place.data, entry.target)
     store.pause(paused=False)
     journal.write(place, entry.at(Phase.FAILED, reason))
     store.report(entry.report("failed", reason))
+
+
+def settle_data(place: Place, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
+    """``configuration``: Patroni's, as far as it names the store and this member."""
+    store = Store(configuration)
+    if interrupted is not None:
+        carry_on(place, store, interrupted)
+    follow(place, store)
+    tell(place, store)

@@ -24,13 +24,14 @@ from pgarchive.archiver.disk import want_backup
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
 from pgarchive.names import BACKUP_FOLDER, Segment, history_file, parse_lsn
-from pgherd_instance import connection, wal_environment
-from pgherd_instance.archiving import FROM_ARCHIVE
-from pgherd_instance.environment import parse, with_secret_files
+from pgherd_instance.config import wal_environment
+from pgherd_instance.config.archive_settings import FROM_ARCHIVE
+from pgherd_instance.config.environment import parse, with_secret_files
+from pgherd_instance.config.wal_environment import OWN
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server import connection
 from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.place import Place, control, run
-from pgherd_instance.wal_environment import OWN
 
 logger = logging.getLogger(__name__)
 

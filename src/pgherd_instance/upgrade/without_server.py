@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pgarchive.archiver.disk import want_backup
 from pgarchive.progress import listening
-from pgherd_instance.upgrade import journal, past
+from pgherd_instance.upgrade import journal, restore_in_place
 from pgherd_instance.upgrade.checks import Refused
 from pgherd_instance.upgrade.follow import tell
 from pgherd_instance.upgrade.journal import Journal
@@ -34,7 +34,7 @@ def prepare(place: Place, store: Store, wish: Journal, *, only_check: bool) -> N
         # The pod ended before it could report that.
         _tell_ready(place, store, wish)
         return
-    found = past.check(place, wish.moment)
+    found = restore_in_place.check(place, wish.moment)
     if only_check:
         timeline, position = end_of_wal(place)
         done = wish.report("done", f"nothing is in the way: {found}")
@@ -43,8 +43,8 @@ def prepare(place: Place, store: Store, wish: Journal, *, only_check: bool) -> N
     beside = "no server runs; the data of that moment are restored beside the present ones"
     store.report(wish.report("check", beside))
     with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
-        timeline = past.make(place, wish.moment)
-    if reason := past.begin_timeline(place, replace(wish, timeline=timeline)):
+        timeline = restore_in_place.make(place, wish.moment)
+    if reason := restore_in_place.begin_timeline(place, replace(wish, timeline=timeline)):
         raise Refused(reason)
     Replaced(present, wish.moment).write(place.new)
     prepared = place.kept(identifier(place, place.new))

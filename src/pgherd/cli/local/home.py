@@ -37,7 +37,7 @@ IMAGES = {
         "folders": {"PGHERD_BUCKETS": "archives"},
     },
     POOLER: {
-        "command": ["{python}", "-m", "pgherd_instance.pooler"],
+        "command": ["{python}", "-m", "pgherd_pooler"],
         "packages": [{"kind": "pgbouncer"}, {"kind": "postgresql", "major_from": {"env": [], "default": 18}}],
         "services": ["PGHOST"],
     },
@@ -49,7 +49,7 @@ IMAGES = {
 }
 PORT = 6443
 ARCHIVE = "on-this-machine"
-"""The bucket that pods find in a folder instead of a store (``pgherd_instance.wal_environment``)."""
+"""The bucket that pods find in a folder instead of a store (``pgherd_instance.config.wal_environment``)."""
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,152 @@
+"""``prove-backup``: restores the newest base backup into this pod's own volume, and lets PostgreSQL judge it.
+
+A CronJob of the operator starts it in a pod like a member's, with the archive's variables and an empty volume (decision
+15). So it proves at the same time that the archive is enough to get the data back: nothing of the cluster is asked.
+
+Invariant: it ends with status 0 only when the newest base backup is proved, now or by an earlier run. What came of a
+try stands beside the backup (``pgarchive.proof``).
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import signal
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pgarchive import moments, proof, recovery, restore
+from pgarchive.archive import Archive, look, open_archive
+from pgarchive.backup import NotArchived, await_wal
+from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.contents import Contents
+from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.proof import Proof
+from pgherd_instance.archive.integrity import Count, Unsound, compare_files, examine
+from pgherd_instance.config import machine, wal_environment
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.data.clone import RESTORE_COMMAND
+from pgherd_instance.data.replay import recovered
+from pgherd_instance.errors import InstanceError
+from pgherd_instance.main import user
+
+logger = logging.getLogger(__name__)
+
+COMMAND = "prove-backup"
+ON_ITS_WAY = 60.0
+"""Seconds for the WAL of a backup that was made just now to reach the archive."""
+SPARE = 1.2
+"""Room that a restore needs, as a share of the data: recovery writes WAL, too."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """An archive with its variables. Each major version of a cluster has one of its own."""
+
+    major: str
+    variables: Mapping[str, str]
+    archive: Archive
+    contents: Contents
+
+
+def main(_: Sequence[str]) -> int:
+    """Returns 0 when the newest base backup is proved.
+
+    :raises InstanceError: there is none, or the archive does not answer.
+    """
+    # Process 1 drops a signal that it has no handler for.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    environment = parse(with_secret_files(os.environ))
+    if os.geteuid() == 0 and environment.paths.root is None:
+        user.leave_root(environment.paths, COMMAND)
+    user.ensure()
+    try:
+        source = _newest(environment)
+        backup = source.contents.backups[-1]
+        earlier = proof.read(source.archive, backup.name)
+        if earlier and not earlier.problem:
+            logger.info("%s was proved at %s", backup.name, earlier.finished)
+            return 0
+        outcome = prove(environment, source)
+        proof.write(source.archive, backup.name, outcome)
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
+    if outcome.problem:
+        raise InstanceError(f"{backup.name} is not proved: {outcome.problem}")
+    logger.info(
+        "%s is proved: %d tables with %d rows, %d s", backup.name, outcome.tables, outcome.rows, outcome.seconds
+    )
+    return 0
+
+
+def _newest(environment: Environment) -> Source:
+    """The archive with the newest backup, of those whose server this image has. Raises InstanceError for none."""
+    sources = []
+    for major in machine.installations(environment.paths):
+        variables = wal_environment.variables(environment, wal_environment.OWN, major)
+        if variables and wal_environment.has_folder(variables):
+            archive = open_archive(variables)
+            sources.append(Source(major, variables, archive, look(archive)))
+    with_backups = [source for source in sources if source.contents.backups]
+    if not with_backups:
+        raise InstanceError("there is no base backup yet" if sources else "no archive is configured")
+    newest = max(with_backups, key=lambda source: source.contents.backups[-1].finished)
+    # Where one prefix serves all versions, each of them finds the same backups.
+    major = str(newest.contents.backups[-1].major)
+    return next((source for source in with_backups if source.major == major), newest)
+
+
+def prove(environment: Environment, source: Source) -> Proof:
+    """Restore the newest backup with all WAL since, and examine it; nothing of it is left. Raises ArchiveError when the
+    store does not answer, which says nothing about the backup."""
+    began, problem, count = time.monotonic(), "", Count(0, 0)
+    # Not the data folder: somebody may call this in the pod of a member.
+    folder = environment.paths.data.with_name("proof")
+    shutil.rmtree(folder, ignore_errors=True)
+    try:
+        count = _examine(environment, source, folder / "data")
+    except (Unsound, NotArchived, Damaged, Missing, InstanceError) as error:
+        problem = str(error)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+    return Proof(datetime.now(UTC), round(time.monotonic() - began), problem, count.tables, count.rows)
+
+
+def _examine(environment: Environment, source: Source, data: Path) -> Count:
+    newest = source.contents.backups[-1]
+    await_wal(source.archive, newest, source.contents.segment_size, ON_ITS_WAY)
+    contents = replace(look(source.archive), backups=source.contents.backups)
+    answer = moments.find(source.archive, contents, Target())
+    if isinstance(answer, Impossible):
+        raise Unsound(answer.reason)
+    choice, limit = answer
+    if choice.chain[-1].name != newest.name:
+        raise Unsound("a backup that it is based on is missing")
+    _require_room(choice, data)
+    programs = environment.paths.bin_dir(source.major)
+    places = {space.oid: _tablespaces(data) / space.oid for space in choice.chain[-1].tablespaces}
+    restore.restore(source.archive, choice.chain, data, restore.Options(places=places, sync=False))
+    compare_files(data, programs)
+    settings = {**recovery.settings(choice, limit, RESTORE_COMMAND), "fsync": "off"}
+    variables = {**patroni_environment(environment, str(programs)), **source.variables}
+    with recovered(data, programs, settings, variables) as socket:
+        return examine(programs, socket, environment.superuser.name)
+
+
+def _tablespaces(data: Path) -> Path:
+    return data.with_name("tablespaces")
+
+
+def _require_room(choice: Choice, data: Path) -> None:
+    """Raises InstanceError."""
+    data.mkdir(mode=0o700, parents=True, exist_ok=True)
+    size = max(backup.catalog_size or backup.uncompressed_size for backup in choice.chain)
+    free = shutil.disk_usage(data).free
+    if free < size * SPARE:
+        raise InstanceError(f"the volume has room for {free >> 20} MB, and the data have {size >> 20} MB")

@@ -1,0 +1,1 @@
+"""Turns the pod's environment into Patroni's configuration."""

@@ -1,0 +1,146 @@
+"""What Patroni and PostgreSQL are told about archives (spec instance 1.11, 1.15 to 1.17).
+
+Pure. The archives' variables stay in their folders (``wal_environment``); here are only commands that name those.
+Replicas are made from the archive where that is cheaper than a copy of the leader, which the program decides that runs
+then.
+"""
+
+from __future__ import annotations
+
+import logging
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from pgarchive.archiver.settings import archive_command, restore_command
+from pgarchive.errors import ConfigurationError
+from pgarchive.location import locate
+from pgarchive.numbers import NUMBERS, number
+from pgherd_instance.config import wal_environment
+from pgherd_instance.config.environment import Environment, is_on
+from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
+
+logger = logging.getLogger(__name__)
+
+SUMMARIES_SINCE = {17: 11, 18: 5}
+"""Major → the first minor version that is let summarize its WAL, which increments need. Earlier ones can wait for their
+own summaries for ever when they are to become the primary ("Prevent walsummarizer from getting stuck at a timeline
+switch", PostgreSQL's commit 499d9eabb5698ff6)."""
+FROM_ARCHIVE = "wal_g"
+STANDBY_FROM_ARCHIVE = "bootstrap_standby_with_wale"
+"""A name of the contract: the operator writes it into Patroni's configuration."""
+FROM_LEADER = "basebackup_fast_xlog"
+# These two expand to nothing in a container. All members read the same command, and below a pod's root each has its
+# own folders.
+STANDBY_RESTORE = (
+    'envdir "$PGHERD_POD_ROOT/run/etc/wal-e.d/env-standby" "$PGHERD_POD_ROOT/scripts/restore_command.sh" "%f" "%p"'
+)
+
+
+def socket(environment: Environment) -> Path:
+    """Where the archiver of this pod listens."""
+    return environment.paths.sockets(environment.port) / ".s.archiver"
+
+
+def problem(environment: Environment, major: str) -> str:
+    """Why the archive that the variables name cannot be used; empty when it can, or when there is none."""
+    found = wal_environment.variables(environment, OWN, major)
+    try:
+        if found:
+            locate(found)
+    except ConfigurationError as error:
+        return str(error)
+    return ""
+
+
+def postgresql(environment: Environment, major: str) -> dict[str, Any]:
+    """Keys of Patroni's section ``postgresql``, without ``parameters``."""
+    section: dict[str, Any] = {
+        "create_replica_method": [FROM_LEADER],
+        FROM_LEADER: {"command": shlex.quote(f"{environment.paths.scripts}/basebackup.sh"), "retries": 2},
+    }
+    if wal_environment.variables(environment, STANDBY, major) and not environment.clone_method:
+        section[STANDBY_FROM_ARCHIVE] = _restore(environment, STANDBY)
+    if wal_environment.variables(environment, OWN, major) and not problem(environment, major):
+        section["create_replica_method"] = [FROM_ARCHIVE, FROM_LEADER]
+        section[FROM_ARCHIVE] = _restore(environment, OWN)
+        folder = wal_environment.folder(environment, OWN)
+        section["recovery_conf"] = {"restore_command": restore_command(socket(environment), folder)}
+    return section
+
+
+def parameters(environment: Environment, major: str, minor: int) -> dict[str, str]:
+    """Of PostgreSQL. Without an archive the command forgets, as the contract says."""
+    found = wal_environment.variables(environment, OWN, major)
+    if not found or problem(environment, major):
+        return {"archive_command": "/bin/true"}
+    folder = wal_environment.folder(environment, OWN)
+    command = {"archive_command": archive_command(str(locate(found)), socket(environment), folder)}
+    # What base backups need to have changed blocks only. A server that must not is told so: a manifest may ask for it.
+    if int(major) >= min(SUMMARIES_SINCE):
+        command["summarize_wal"] = "on" if minor >= SUMMARIES_SINCE.get(int(major), 0) else "off"
+    return command
+
+
+def _restore(environment: Environment, archive: str) -> Mapping[str, Any]:
+    variables = environment.variables
+    return {
+        "command": shlex.quote(f"{environment.paths.scripts}/walg_restore.sh"),
+        "environment": str(wal_environment.folder(environment, archive)),
+        "threshold_megabytes": _number(variables, "WALE_BACKUP_THRESHOLD_MEGABYTES"),
+        "threshold_backup_size_percentage": _number(variables, "WALE_BACKUP_THRESHOLD_PERCENTAGE"),
+        "retries": 2,
+        "no_leader": 1,
+    }
+
+
+def _number(variables: Mapping[str, str], name: str) -> int:
+    """The default for a value that is no number: a pod that does not start would be worse."""
+    try:
+        return number(variables, name)
+    except ConfigurationError as error:
+        logger.error("%s. %d is used", error, NUMBERS[name].default)
+        return NUMBERS[name].default
+
+
+def clone(environment: Environment) -> dict[str, Any]:
+    """Keys of Patroni's section ``bootstrap`` for a cluster that begins as a copy; empty for a new one."""
+    if not environment.clone_method:
+        return {}
+    method, variables = environment.clone_method.lower(), environment.variables
+    section: dict[str, Any] = {"command": shlex.quote(f"{environment.paths.scripts}/{method}.sh")}
+    if method == "clone_with_basebackup":
+        host, port = variables.get("CLONE_HOST", ""), variables.get("CLONE_PORT") or "5432"
+        section["connstring"] = f"host={host} port={port} user={variables.get('CLONE_USER', '')} dbname=postgres"
+        section["pgpass"] = str(clone_pgpass(environment))
+    else:
+        section["environment"] = str(wal_environment.folder(environment, CLONE))
+        section["recovery-target-time"] = variables.get("CLONE_TARGET_TIME", "")
+        section["recovery-target-timeline"] = variables.get("CLONE_TARGET_TIMELINE") or "latest"
+        section["recovery-target-inclusive"] = str(is_on(variables.get("CLONE_TARGET_INCLUSIVE", "true"))).lower()
+    return {"method": method, method: section}
+
+
+def clone_pgpass(environment: Environment) -> Path:
+    """The file with the password of the source."""
+    given = environment.variables.get("CLONE_PGPASS")
+    return environment.paths.real(given) if given else environment.paths.run_dir / "pgpass-clone"
+
+
+def standby_cluster(environment: Environment, major: str) -> dict[str, Any]:
+    """The section of that name in Patroni's dynamic configuration; empty for a cluster that is no standby."""
+    archive = bool(wal_environment.variables(environment, STANDBY, major)) and not environment.clone_method
+    if environment.standby is None and not archive:
+        return {}
+    section: dict[str, Any] = {"create_replica_methods": [*([STANDBY_FROM_ARCHIVE] if archive else []), FROM_LEADER]}
+    if archive:
+        section["restore_command"] = STANDBY_RESTORE
+    if environment.standby:
+        given = {
+            "host": environment.standby.host,
+            "port": environment.standby.port,
+            "primary_slot_name": environment.standby.slot,
+        }
+        section |= {key: value for key, value in given.items() if value}
+    return {"standby_cluster": section}

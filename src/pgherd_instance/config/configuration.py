@@ -1,0 +1,276 @@
+"""The environment and the machine → Patroni's configuration (spec instance 1.5).
+
+Pure. The values are the contract's; the deviations are these, each because the reference's behaviour stops a cluster or
+loses something in silence:
+
+* ``initdb`` options are merged by name (``merge``), and a missing default locale has a substitute (``encoding``);
+* ``unix_socket_directories`` is written out: Patroni's libpq need not share the server's compiled-in default;
+* a library, or the method ``pam``, that this PostgreSQL lacks is left out (``preload``, ``hba``);
+* a user's ``pg_hba`` gets the two lines back without which nothing runs (``hba``);
+* the ``kubernetes`` section holds documented keys only (``dcs``);
+* the watchdog of Patroni (``watchdog``) has a margin of 3 seconds instead of 5, which leaves a slow Patroni more time;
+* a clone that cannot be made refuses to bootstrap, instead of an empty cluster (1.25, 10);
+* from 17.11 and 18.5 on the server keeps summaries of its WAL where it archives (``archiving``).
+
+What the contract offers and this runtime does not do yet, said once in the log when somebody asks for it.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd_instance.config import archive_settings, dcs, defaults, encoding
+from pgherd_instance.config.environment import Environment, host_port, is_on
+from pgherd_instance.config.machine import Installation, Machine
+from pgherd_instance.config.merge import merged
+from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.patroni import access
+
+# Seconds between the end of a primary by its watchdog and the moment at which another member may lead. PostgreSQL has
+# to end within them (``postmaster.IMMEDIATE_SHUTDOWN``).
+SAFETY_MARGIN = 3
+
+
+@dataclass(frozen=True)
+class Configured:
+    """``patroni`` is the content of patroni.yml, ``notes`` are for the log, ``bin_dir`` is PostgreSQL's."""
+
+    patroni: dict[str, Any]
+    notes: list[str]
+    bin_dir: str
+
+
+def configure(environment: Environment, machine: Machine) -> Configured:
+    """Raises ConfigurationError when no usable PostgreSQL is installed."""
+    major, installation = choose_version(environment, machine)
+    notes = unsupported_features(environment.variables)
+    if problem := archive_settings.problem(environment, major):
+        notes.append(f"nothing is archived or backed up: {problem}")
+    options, locale_notes = encoding.initdb(environment, machine, int(major))
+    libraries, missing = defaults.libraries(installation.libraries, pg_mon=environment.pg_mon)
+    user_postgresql = environment.user.get("postgresql") or {}
+    user_parameters = user_postgresql.get("parameters") or {}
+    if missing and "shared_preload_libraries" not in user_parameters:
+        notes.append(f"PostgreSQL {major} lacks {', '.join(missing)}; not preloaded")
+    if environment.pam_oauth2 and not installation.pam:
+        notes.append(
+            f"PAM_OAUTH2: PostgreSQL {major} of this image has no PAM, so tokens are not accepted; "
+            "people log in with passwords, or with `pgherd login`"
+        )
+
+    generated = {
+        **_membership(environment),
+        "bootstrap": _bootstrap(environment, machine, major),
+        "watchdog": {"safety_margin": SAFETY_MARGIN},
+        "postgresql": _postgresql(environment, machine, major, libraries),
+    }
+    if generated["postgresql"]["parameters"].get("summarize_wal") == "off":
+        version = f"{major}.{installation.minor}"
+        notes.append(f"base backups are full ones: with summaries of its WAL, PostgreSQL {version} may fail to lead")
+    patroni = merged(generated, environment.user)
+    patroni["bootstrap"]["initdb"] = options
+    notes += locale_notes if not machine.data_version else []
+    if user_postgresql.get("pg_hba"):
+        patroni["postgresql"]["pg_hba"], added = defaults.complete_hba(user_postgresql["pg_hba"], environment)
+        if added:
+            notes.append(f"postgresql.pg_hba lacks what the cluster itself needs; added at its end: {'; '.join(added)}")
+    _complete_bootstrap_hba(patroni["bootstrap"], environment)
+    asked = user_postgresql.get("bin_dir")
+    free = not (machine.data_version or machine.cluster_version)
+    bin_dir = str(environment.paths.real(asked)) if asked and free else installation.bin_dir
+    patroni["postgresql"]["bin_dir"] = bin_dir
+    return Configured(patroni, notes, bin_dir)
+
+
+def membership(environment: Environment) -> dict[str, Any]:
+    """The part that does not depend on PostgreSQL: who this member is, and how the store and other members are
+    reached."""
+    return merged(_membership(environment), environment.user)
+
+
+def _membership(environment: Environment) -> dict[str, Any]:
+    return {
+        "scope": environment.scope,
+        "name": environment.name,
+        **dcs.section(environment),
+        "restapi": _restapi(environment),
+    }
+
+
+def choose_version(environment: Environment, machine: Machine) -> tuple[str, Installation]:
+    """The version of the data folder, else of the cluster's data, else the user's ``bin_dir``, else ``PGVERSION``, else
+    the newest."""
+    installed = machine.installations
+    if not installed:
+        raise ConfigurationError(
+            str(environment.paths.real("/usr/lib/postgresql")), "no PostgreSQL is installed", "install a major version"
+        )
+    known = ", ".join(sorted(installed, key=int))
+    user_bin = (environment.user.get("postgresql") or {}).get("bin_dir", "")
+    sources = {
+        environment.paths.pgdata: machine.data_version,
+        "the cluster that this member joins": machine.cluster_version,
+        "bin_dir": user_bin.removesuffix("/bin").rpartition("/")[2],
+        "PGVERSION": environment.version,
+    }
+    subject, wanted = next(((source, version) for source, version in sources.items() if version), ("", ""))
+    if not wanted:
+        newest = max(installed, key=int)
+        return newest, installed[newest]
+    if wanted not in installed:
+        raise ConfigurationError(
+            subject, f"needs PostgreSQL {wanted}, which is not installed", f"installed are {known}; use one of them"
+        )
+    return wanted, installed[wanted]
+
+
+def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[str, Any]:
+    script = environment.paths.real("/scripts")
+    section: dict[str, Any] = {
+        "post_init": f'{shlex.quote(f"{script}/post_init.sh")} "{environment.human_role}"',
+        "dcs": {
+            **archive_settings.standby_cluster(environment, major),
+            "ttl": 30,
+            "loop_wait": 10,
+            "retry_timeout": 10,
+            "maximum_lag_on_failover": 33554432,
+            "postgresql": {
+                "use_pg_rewind": True,
+                "use_slots": True,
+                "parameters": _dynamic_parameters(machine),
+            },
+        },
+    }
+    return {**section, **archive_settings.clone(environment)}
+
+
+def _dynamic_parameters(machine: Machine) -> dict[str, Any]:
+    """Written to the DCS once, when the cluster is made."""
+    return {
+        "archive_mode": "on",
+        "archive_timeout": "1800s",
+        "wal_level": "hot_standby",
+        "wal_log_hints": "on",
+        "wal_compression": "on",
+        "max_wal_senders": 10,
+        "max_connections": defaults.max_connections(machine.memory_mb),
+        "max_replication_slots": 10,
+        "hot_standby": "on",
+        "tcp_keepalives_idle": 900,
+        "tcp_keepalives_interval": 100,
+        "log_line_prefix": "%t [%p]: [%l-1] %c %x %d %u %a %h ",
+        "log_checkpoints": "on",
+        "log_lock_waits": "on",
+        "log_min_duration_statement": 500,
+        "log_autovacuum_min_duration": 0,
+        "log_connections": "on",
+        "log_disconnections": "on",
+        "log_statement": "ddl",
+        "log_temp_files": 0,
+        "track_functions": "all",
+        "checkpoint_completion_target": 0.9,
+        "autovacuum_max_workers": 5,
+        "autovacuum_vacuum_scale_factor": 0.05,
+        "autovacuum_analyze_scale_factor": 0.02,
+    }
+
+
+def _restapi(environment: Environment) -> dict[str, Any]:
+    tls, real = environment.tls, environment.paths.real
+    closed = is_on(environment.variables.get("PGHERD_PATRONI_LOGIN", "true"))
+    files = {"cafile": tls.rest_ca, "certfile": tls.rest_certificate, "keyfile": tls.rest_key}
+    return {
+        "listen": host_port(environment.listen, environment.api_port),
+        "connect_address": environment.rest_address,
+        **({"authentication": access.login(environment.superuser.password)} if closed else {}),
+        **{key: str(real(path)) for key, path in files.items() if path},
+    }
+
+
+def _postgresql(environment: Environment, machine: Machine, major: str, libraries: list[str]) -> dict[str, Any]:
+    paths, minor = environment.paths, machine.installations[major].minor
+    scripts = paths.real("/scripts")
+    # CALLBACK_SCRIPT may be a command with arguments; it is handed on as it is.
+    ours = shlex.join([f"{scripts}/on_role_change.sh", environment.human_role])
+    callback = {"on_start": environment.callback, "on_stop": environment.callback} if environment.callback else {}
+    command = f"{ours} {environment.callback or 'true'}"
+    if environment.clone_method:
+        # Data that were upgraded on their way still lack their statistics.
+        callback["on_start"] = command
+    return {
+        "use_unix_socket": True,
+        "use_unix_socket_repl": True,
+        "listen": host_port(environment.listen or "*", environment.port),
+        "connect_address": environment.pg_address,
+        "data_dir": str(paths.data),
+        "pgpass": str(paths.pgpass),
+        "parameters": _local_parameters(environment, machine, libraries)
+        | archive_settings.parameters(environment, major, minor),
+        "pg_hba": defaults.hba_lines(environment, pam=machine.installations[major].pam),
+        "authentication": {
+            "superuser": {"username": environment.superuser.name, "password": environment.superuser.password},
+            "replication": {"username": environment.replication.name, "password": environment.replication.password},
+        },
+        "callbacks": {"on_role_change": command, **callback},
+        **archive_settings.postgresql(environment, major),
+    }
+
+
+def _local_parameters(environment: Environment, machine: Machine, libraries: list[str]) -> dict[str, Any]:
+    """Effective at each start; they win over the DCS."""
+    tls, paths = environment.tls, environment.paths
+    hourly = environment.hourly_logs
+    trust = {"ssl_ca_file": tls.ca, "ssl_crl_file": tls.crl}
+    on_kubernetes = environment.kubernetes is not None or bool(environment.variables.get("KUBERNETES_SERVICE_HOST"))
+    return {
+        "shared_buffers": defaults.shared_buffers(machine.memory_mb, kubernetes=on_kubernetes),
+        "unix_socket_directories": str(paths.sockets(environment.port)),
+        "logging_collector": "on",
+        "log_destination": "csvlog",
+        "log_directory": "../pg_log",
+        "log_filename": "postgresql-%u-%H.log" if hourly else "postgresql-%u.log",
+        "log_file_mode": "0644",
+        "log_rotation_age": "1h" if hourly else "1d",
+        "log_truncate_on_rotation": "on",
+        "ssl": "on",
+        **{key: str(paths.real(path)) for key, path in trust.items() if path},
+        "ssl_cert_file": str(paths.real(tls.certificate)),
+        "ssl_key_file": str(paths.real(tls.key)),
+        "shared_preload_libraries": ",".join(libraries),
+        "bg_mon.listen_address": environment.listen or ("::" if machine.ipv6 else "0.0.0.0"),
+        "bg_mon.history_buckets": 120,
+        "pg_stat_statements.track_utility": "off",
+        "extwlist.extensions": ",".join(defaults.extensions()),
+        "extwlist.custom_path": str(paths.real("/scripts")),
+    }
+
+
+def _complete_bootstrap_hba(bootstrap: dict[str, Any], environment: Environment) -> None:
+    lines = bootstrap.get("pg_hba")
+    if lines and not any("replication" in line for line in lines):
+        bootstrap["pg_hba"] = [f"hostssl replication {environment.replication.name} all md5", *lines]
+
+
+# Feature → (variables, one of which asks for it; what happens instead).
+UNSUPPORTED: Mapping[str, tuple[str, str]] = {
+    "a pause at the target of a clone": ("USE_PAUSE_AT_RECOVERY_TARGET", "the clone takes writes at once"),
+    "log shipping": ("LOG_S3_BUCKET", "the logs stay in the pod"),
+    "extra cron jobs": ("CRONTAB", "none of them runs"),
+    "the pooler inside the pod": ("PGBOUNCER_CONFIGURATION", "it is not started"),
+    "the AWS elastic address": ("EIP_ALLOCATION", "no address is attached"),
+    "bootstrap users": ("PGPASSWORD_ADMIN", "Patroni 4 dropped them, no user is made"),
+}
+# Set by the operator or by habit, without any effect in the current reference image either.
+WITHOUT_EFFECT = frozenset({"[]"})
+
+
+def unsupported_features(variables: Mapping[str, str]) -> list[str]:
+    found = []
+    for feature, (names, instead) in UNSUPPORTED.items():
+        asked = [name for name in names.split(",") if variables.get(name) and variables[name] not in WITHOUT_EFFECT]
+        if asked:
+            found.append(f"{', '.join(asked)}: {feature} is not handled by this version; {instead}")
+    return found

@@ -1,0 +1,1 @@
+"""The data directory: how it is filled, and how much disk space it has."""

@@ -1,0 +1,66 @@
+"""A replica copied from the leader (spec instance 1.15).
+
+``pg_basebackup -X stream`` with its temporary slot: no WAL is lost while a long copy runs, and no segment size has to
+be known. Patroni gives ``--scope --role --datadir --connstring --retries`` and a pgpass file.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from pgarchive.progress import Progress
+from pgherd_instance.data import copy_progress, new_data
+
+logger = logging.getLogger(__name__)
+
+PAUSE = 10.0
+COPIED = re.compile(r"\s*(\d+)/(\d+) kB ")
+"""A line of ``pg_basebackup --progress``, which writes one each second."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Returns 0 when the copy is complete, else 1, so that Patroni tries its next method."""
+    parser = argparse.ArgumentParser(prog="basebackup.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--connstring", required=True)
+    parser.add_argument("--retries", type=int, default=2)
+    options, _ = parser.parse_known_args(arguments)
+    with copy_progress.told(options.datadir, "copying the leader"):
+        if not copy(new_data.unfinished(options.datadir), options.connstring, options.retries):
+            return 1
+    new_data.complete(options.datadir)
+    return 0
+
+
+def copy(data: Path, connstring: str, retries: int) -> bool:
+    """Whether ``data`` is a whole copy of the server that ``connstring`` names. What was there before is removed."""
+    for attempt in range(retries + 1):
+        if attempt:
+            time.sleep(PAUSE * attempt)
+        new_data.empty(data)
+        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring, "--wal-method=stream"]
+        status = _run([*command, "--checkpoint=fast", "--no-password", "--progress"])
+        if status == 0:
+            return True
+        logger.warning("pg_basebackup ended with status %d (attempt %d of %d)", status, attempt + 1, retries + 1)
+    return False
+
+
+def _run(command: Sequence[str]) -> int:
+    """The program's status. Its lines of progress become ours, all others go on to the log."""
+    progress = Progress("copying", 0)
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, errors="replace") as program:
+        assert program.stderr is not None
+        for line in program.stderr:
+            if hit := COPIED.match(line):
+                progress.reach(int(hit[1]) << 10, int(hit[2]) << 10)
+            else:
+                sys.stderr.write(line)
+    return program.returncode

@@ -1,0 +1,158 @@
+"""The first data of a cluster, copied from another one: from its archive as it was at a moment, or from its primary as
+it is now (spec instance 1.16).
+
+Patroni calls it with ``--scope`` and ``--datadir``. What it leaves is a data directory that is consistent and ready to
+be started, of the major version that the pod has (:mod:`pgherd_instance.data.copied_data`). It fails where the source
+cannot be had: an empty cluster in its place would be a lie.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import os
+import re
+import shlex
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+from pathlib import Path
+
+import psycopg
+
+from pgarchive import environment, moments, progress, recovery
+from pgarchive import restore as restoring
+from pgarchive.archive import Archive, look, open_archive
+from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.errors import ArchiveError
+from pgherd_instance.config import wal_environment
+from pgherd_instance.data import basebackup, copy_progress
+from pgherd_instance.data.copied_data import Copy
+from pgherd_instance.errors import ConfigurationError, InstanceError
+from pgherd_instance.server import connection
+from pgherd_instance.upgrade import timelines
+from pgherd_instance.upgrade.place import major_of
+
+logger = logging.getLogger(__name__)
+
+OLDEST = 10
+"""The first major whose archive is looked for. Before it versions had two numbers."""
+RESTORE_COMMAND = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
+
+
+def from_primary(arguments: Sequence[str]) -> int:
+    """``clone_with_basebackup``: a copy of the running source. Returns 1 when it could not be made."""
+    parser = argparse.ArgumentParser(prog="clone_with_basebackup.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--connstring", required=True)
+    parser.add_argument("--pgpass", required=True, help="a file with the password")
+    options, _ = parser.parse_known_args(arguments)
+    os.environ["PGPASSFILE"] = options.pgpass
+    copy = Copy.beginning(connection.patroni(), options.datadir)
+    if (source := _server_version(options.connstring)) is not None:
+        copy.require(source)
+    with copy_progress.told(options.datadir, "copying the source"):
+        if not basebackup.copy(copy.place.data, options.connstring, retries=2):
+            return 1
+    if major_of(copy.place.data) != copy.target or timelines.unused(copy.target):
+        # The WAL that it needs came with it.
+        copy.end_recovery({"restore_command": "false"}, without_archives(os.environ))
+    copy.complete()
+    return 0
+
+
+def without_archives(environment: Mapping[str, str]) -> dict[str, str]:
+    """The pod's environment may name the clone's own archive. The data do not come from there."""
+    return {name: value for name, value in environment.items() if not re.fullmatch(r"WAL[EG]_\w+_PREFIX", name)}
+
+
+def _server_version(connstring: str) -> str | None:
+    """The major version of the source; None when it does not answer, which the copy will say."""
+    try:
+        with psycopg.connect(connstring, connect_timeout=10) as server:
+            return str(server.info.server_version // 10000)
+    except psycopg.Error as error:
+        logger.warning("the source does not say its version: %s", error)
+        return None
+
+
+def from_archive(arguments: Sequence[str]) -> int:
+    """``clone_with_wale`` and ``clone_with_walg``: restore the source's archive, and replay its WAL up to the target.
+
+    :raises InstanceError: the target cannot be reached; the message has the nearest one.
+    """
+    parser = argparse.ArgumentParser(prog="clone_with_walg.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--environment", type=Path, required=True, help="a folder with the archive's variables")
+    parser.add_argument("--recovery-target-time", default="")
+    parser.add_argument("--recovery-target-timeline", default="latest")
+    parser.add_argument("--recovery-target-inclusive", choices=("true", "false"), default="true")
+    parser.add_argument("--dry-run", action="store_true", help="say what would be restored")
+    options, _ = parser.parse_known_args(arguments)
+    timeline = options.recovery_target_timeline
+    target = Target(
+        time=_time(options.recovery_target_time),
+        timeline=None if timeline == "latest" else int(timeline),
+        inclusive=options.recovery_target_inclusive == "true",
+    )
+    try:
+        variables, archive, choice, limit = _find(environment.enter(options.environment), target)
+        logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
+        if not options.dry_run:
+            copy = Copy.beginning(connection.patroni(), options.datadir)
+            copy.require(str(choice.chain[-1].major))
+            if copy.place.data.exists():
+                # An earlier try; with this mark its tablespaces are emptied, too.
+                (copy.place.data / restoring.MARK).touch()
+            with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
+                restoring.restore(archive, choice.chain, copy.place.data, restoring.Options())
+                progress.say(f"replaying the WAL up to {limit}")
+                source = {**without_archives(os.environ), **variables}
+                copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
+            copy.complete()
+    except ArchiveError as error:
+        raise InstanceError(f"the clone cannot be made: {error}") from None
+    return 0
+
+
+def _time(text: str) -> datetime | None:
+    """Raises ConfigurationError for a time without zone: the pod's own would move the target by hours."""
+    if not text:
+        return None
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        time = None
+    if time is None or time.tzinfo is None:
+        raise ConfigurationError(
+            "spec.clone.timestamp", f"{text!r} is no time with a zone", "write it like 2026-12-16T13:57:40+01:00"
+        )
+    return time
+
+
+def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
+    """(variables of the folder that leads to the target, its archive, what to restore, the target for the server).
+
+    After an upgrade of the source there is a folder for each major version.
+    """
+    refusal: Impossible | None = None
+    for candidate in _folders(variables, int(connection.major())):
+        archive = open_archive(candidate)
+        contents = look(archive)
+        answer = moments.find(archive, contents, target)
+        if not isinstance(answer, Impossible):
+            return candidate, archive, *answer
+        if refusal is None or (contents.backups and not refusal.nearest):
+            refusal = answer
+    assert refusal is not None
+    nearest = f"; the nearest possible target is {refusal.nearest}" if refusal.nearest else ""
+    raise InstanceError(f"the clone cannot be made: {refusal.reason}{nearest}")
+
+
+def _folders(variables: Mapping[str, str], newest: int) -> Iterator[Mapping[str, str]]:
+    """The variables with each version's folder, the newest first, where the prefix names none; then as they are."""
+    for name, prefix in variables.items():
+        if name.startswith(("WALG_", "WALE_")) and name.endswith("_PREFIX") and prefix.rstrip("/").endswith("/wal"):
+            versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in range(newest, OLDEST - 1, -1))
+            yield from filter(wal_environment.has_folder, versions)
+    yield variables

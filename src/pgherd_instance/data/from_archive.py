@@ -1,0 +1,109 @@
+"""A replica, or the leader of a standby cluster, from the archive instead of a copy of the leader (spec instance 1.15).
+
+Patroni gives ``--datadir`` and ``--connstring`` and the options of the method's section. Its next method is a copy of
+the leader, which every way to fail here leads to.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psycopg
+
+from pgarchive import environment, restore
+from pgarchive.archive import look, open_archive
+from pgarchive.choose import Choice, Impossible, Target, choose
+from pgarchive.contents import Contents
+from pgarchive.errors import ArchiveError
+from pgarchive.names import parse_lsn
+from pgarchive.store import PATIENCE, SHORT_PATIENCE
+from pgherd_instance.data import copy_progress, new_data
+
+logger = logging.getLogger(__name__)
+
+MEBIBYTE = 1 << 20
+
+
+@dataclass(frozen=True)
+class Leader:
+    """Where the server is that the replica will follow. ``lsn`` is a position in its WAL."""
+
+    system_identifier: int
+    timeline: int
+    lsn: int
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Returns 0 when the data directory is restored, else 1."""
+    parser = argparse.ArgumentParser(prog="walg_restore.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--environment", type=Path, required=True, help="the archive's variables")
+    parser.add_argument("--connstring", default="")
+    parser.add_argument("--threshold_megabytes", type=int, default=10240)
+    parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
+    parser.add_argument("--no_leader", type=int, default=0)
+    options, _ = parser.parse_known_args(arguments)
+    leader = ask(options.connstring) if options.connstring else None
+    if leader is None and not options.no_leader:
+        logger.info("the leader cannot be asked, and the archive alone may not be used")
+        return 1
+    try:
+        variables = environment.enter(options.environment)
+        # A copy of the leader is the other way, for which an outage need not end first.
+        contents = look(open_archive(variables, SHORT_PATIENCE if leader else PATIENCE))
+        choice = choose(contents, Target(timeline=leader.timeline if leader else None))
+        reason = choice.reason if isinstance(choice, Impossible) else ""
+        if leader and isinstance(choice, Choice):
+            share = options.threshold_backup_size_percentage / 100
+            reason = too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
+        if reason or isinstance(choice, Impossible):
+            logger.info("not from the archive: %s", reason)
+            return 1
+        logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
+        folder = new_data.unfinished(options.datadir)
+        if folder.exists():
+            # An earlier try; with this mark its tablespaces are emptied, too.
+            (folder / restore.MARK).touch()
+        with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
+            restore.restore(open_archive(variables), choice.chain, folder, restore.Options())
+        new_data.complete(options.datadir)
+    except ArchiveError as error:
+        logger.warning("not from the archive: %s", error)
+        return 1
+    return 0
+
+
+def ask(connstring: str) -> Leader | None:
+    """None when it does not answer."""
+    question = (
+        "SELECT system_identifier, timeline_id,"
+        " CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text"
+        " FROM pg_control_system(), pg_control_checkpoint()"
+    )
+    try:
+        with psycopg.connect(connstring, dbname="postgres", connect_timeout=10) as connection:
+            row = connection.execute(question).fetchone()
+    except psycopg.Error as error:
+        logger.warning("the leader does not answer: %s", error)
+        return None
+    return Leader(row[0], row[1], parse_lsn(row[2])) if row else None
+
+
+def too_far(contents: Contents, choice: Choice, leader: Leader, most: int, share: float) -> str:
+    """Why a copy of the leader is cheaper, or needed; empty when the archive is the better source. Pure.
+
+    ``most`` bytes of WAL may have to be replayed, and at most that ``share`` of the cluster's size.
+    """
+    backup = choice.chain[-1]
+    if backup.system_identifier not in (0, leader.system_identifier):
+        return f"{backup.name} is of the cluster {backup.system_identifier}, the leader is {leader.system_identifier}"
+    behind = leader.lsn - backup.start_lsn
+    size = max(backup.catalog_size for backup in choice.chain) or backup.uncompressed_size
+    limit = min(most, int(size * share))
+    if behind > limit:
+        return f"{behind >> 20} MB of WAL were written since {backup.name}, and only {limit >> 20} MB are worth it"
+    return ""

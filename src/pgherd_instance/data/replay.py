@@ -1,0 +1,102 @@
+"""A server on a restored data directory that nobody can reach: it recovers the data before Patroni sees them, and lets
+a backup be proved.
+
+Patroni could do it, but its way leaves the target of the recovery in the cluster's configuration, or cannot say why a
+target was not reached. Here all settings are on the command line: nothing of them stays. The server takes part in
+nothing: it listens on a private socket, archives nothing, and preloads nothing.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from pgherd_instance.errors import InstanceError
+from pgherd_instance.signals import bound_to_this
+
+logger = logging.getLogger(__name__)
+
+PAUSE = 0.05
+PORT = "5432"
+"""In the name of the socket, whatever the environment says."""
+_ALONE = {
+    "listen_addresses": "",
+    "port": PORT,
+    "archive_mode": "off",
+    "logging_collector": "off",
+    "log_destination": "stderr",
+    "shared_preload_libraries": "",
+    "ssl": "off",
+    "huge_pages": "try",
+    # Without it the server may have fewer connections and locks than the source had.
+    "hot_standby": "off",
+}
+
+
+def replay(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    """Start PostgreSQL on ``data``, wait until it has ended its recovery, and stop it cleanly.
+
+    The arguments and errors are those of :func:`recovered`.
+    """
+    with recovered(data, programs, settings, environment):
+        logger.info("recovery is complete")
+
+
+@contextlib.contextmanager
+def recovered(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[str]:
+    """PostgreSQL on ``data`` after its recovery, as :func:`private_server`. The WAL comes from an archive or, where the
+    data have a ``standby.signal``, from a server."""
+    if not (data / "standby.signal").exists():
+        (data / "recovery.signal").touch(mode=0o600)
+    with private_server(data, programs, settings, environment) as folder:
+        yield folder
+
+
+@contextlib.contextmanager
+def private_server(
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]
+) -> Iterator[str]:
+    """PostgreSQL on ``data`` for as long as the context lasts; the folder of its socket. It stops cleanly.
+
+    ``programs``: PostgreSQL's ``bin``. ``settings``: its parameters, such as those of ``pgarchive.recovery``.
+    ``environment``: what the server and its restore command see.
+
+    :raises InstanceError: it ended before its recovery was complete; its own words are in the log.
+    """
+    with tempfile.TemporaryDirectory(prefix="pgr-") as folder:
+        configuration = Path(folder, "postgresql.conf")
+        configuration.write_text(
+            f"data_directory = '{data}'\nhba_file = '{folder}/hba'\nident_file = '{folder}/ident'\n"
+        )
+        Path(folder, "hba").write_text("local all all trust\n")
+        Path(folder, "ident").touch()
+        parameters = {"config_file": str(configuration), "unix_socket_directories": folder, **_ALONE, **settings}
+        options = [word for name, value in parameters.items() for word in ("-c", f"{name}={value}")]
+        command = [str(programs / "postgres"), "-D", str(data), *options]
+        # It ends with this program, whatever that dies of: nobody else would.
+        server = subprocess.Popen(command, env=environment, preexec_fn=bound_to_this())
+        try:
+            _await_recovery(
+                server, [str(programs / "pg_isready"), "--quiet", "--host", folder, "--port", parameters["port"]]
+            )
+            yield folder
+        finally:
+            if server.poll() is None:
+                # A fast shutdown.
+                server.send_signal(signal.SIGINT)
+                server.wait()
+
+
+def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
+    while subprocess.run(ready, check=False).returncode:
+        try:
+            status = server.wait(PAUSE)
+        except subprocess.TimeoutExpired:
+            continue
+        raise InstanceError(f"PostgreSQL ended with status {status} before its recovery was complete; see above")
+    logger.info("recovery is complete")

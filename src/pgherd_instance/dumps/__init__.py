@@ -1,0 +1,1 @@
+"""Logical backups and their restore."""

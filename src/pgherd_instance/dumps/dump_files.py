@@ -1,0 +1,129 @@
+"""What a logical backup consists of, and how it gets from PostgreSQL's programs into a store.
+
+Invariant: a dump is there when its description is, ``TIME.json``, which is written last and has the checksum of every
+file. ``TIME`` is in seconds since 1970. There are two forms:
+
+``sql``
+    ``TIME.sql.gz``, made by ``pg_dumpall``: what the reference writes, and its scripts read
+``databases``
+    ``TIME/globals.sql.gz`` with roles and tablespaces, and one ``TIME/DATABASE.dump`` for each database, in the form
+    that ``pg_restore`` reads; several are made at once, each as of a moment of its own
+"""
+
+from __future__ import annotations
+
+import contextlib
+import csv
+import hashlib
+import json
+import subprocess
+import time
+import urllib.parse
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, dataclass
+
+from pgarchive.compression import METHODS, compress
+from pgarchive.store import CHUNK, Store
+from pgherd_instance.dumps import dump_store
+from pgherd_instance.errors import InstanceError
+
+SIZES = "SELECT datname, pg_database_size(oid) FROM pg_database WHERE datallowconn AND datname <> 'template1'"
+GLOBALS = "globals.sql.gz"
+DATABASE = ".dump"
+
+
+@dataclass(frozen=True)
+class StoredFile:
+    """``size`` in bytes; ``database`` is empty for a file that is about all."""
+
+    name: str
+    size: int
+    sha256: str
+    database: str = ""
+
+
+def whole(host: str, store: Store, moment: int) -> list[StoredFile]:
+    """The form ``sql``. User, password, port and the way of TLS are in the environment, as libpq reads them.
+
+    :raises InstanceError: ``pg_dumpall`` failed; nothing is left of the dump.
+    """
+    command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres")]
+    return [_store(store, f"{moment}{dump_store.DUMP}", _gzipped(command), sum(_sizes(host).values()))]
+
+
+def by_database(host: str, store: Store, moment: int, jobs: int) -> list[StoredFile]:
+    """The form ``databases``; ``jobs`` of them at once, the largest first.
+
+    :raises InstanceError: one of the programs failed. Without a description the rest is no dump.
+    """
+    sizes = _sizes(host)
+
+    def dump(database: str) -> StoredFile:
+        name = f"{moment}/{urllib.parse.quote(database, safe='')}{DATABASE}"
+        command = ["pg_dump", "--host", host, "--format=custom", "--dbname", dump_store.conninfo(database)]
+        return _store(store, name, _output(command), sizes[database], database)
+
+    with ThreadPoolExecutor(jobs, "dump") as threads:
+        dumped = [threads.submit(dump, name) for name in sorted(sizes, key=lambda name: -sizes[name])]
+        command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres"), "--globals-only"]
+        files = [_store(store, f"{moment}/{GLOBALS}", _gzipped(command), 0)]
+        return files + [result.result() for result in dumped]
+
+
+def describe(store: Store, moment: int, host: str, files: Sequence[StoredFile]) -> None:
+    """Write down what the dump has, which makes it one."""
+    first = files[0]
+    facts = {
+        "dump": first.name if len(files) == 1 else f"{moment}/",
+        "host": host,
+        "started": moment,
+        "finished": int(time.time()),
+        "size": sum(file.size for file in files),
+        # Of a single file, as descriptions of earlier releases have it.
+        **({"sha256": first.sha256} if len(files) == 1 else {}),
+        "files": [asdict(file) for file in files],
+    }
+    store.write(f"{moment}{dump_store.MANIFEST}", [json.dumps(facts).encode()])
+
+
+def _store(store: Store, name: str, content: Iterable[bytes], expected: int, database: str = "") -> StoredFile:
+    checksum, size = hashlib.sha256(), 0
+
+    def counted() -> Iterator[bytes]:
+        nonlocal size
+        for piece in content:
+            checksum.update(piece)
+            size += len(piece)
+            yield piece
+
+    store.write(name, counted(), expected=expected)
+    return StoredFile(name, size, checksum.hexdigest(), database)
+
+
+def _gzipped(command: Sequence[str]) -> Iterator[bytes]:
+    return compress(METHODS["gzip"], None, _output(command))
+
+
+def _output(command: Sequence[str]) -> Iterator[bytes]:
+    """What the program writes. Raises InstanceError when it ends badly."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as program:
+        assert program.stdout is not None
+        try:
+            while piece := program.stdout.read(CHUNK):
+                yield piece
+        except BaseException:
+            with contextlib.suppress(ProcessLookupError):
+                program.kill()
+            raise
+    if program.returncode:
+        raise InstanceError(f"{command[0]} ended with status {program.returncode}; its words are above")
+
+
+def _sizes(host: str) -> dict[str, int]:
+    """Database → bytes."""
+    command = ["psql", "--host", host, "--no-psqlrc", "--tuples-only", "--csv", "--command", SIZES, "postgres"]
+    answer = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    if answer.returncode:
+        raise InstanceError(f"psql ended with status {answer.returncode}; its words are above")
+    return {name: int(size) for name, size in csv.reader(answer.stdout.splitlines())}

@@ -1,0 +1,195 @@
+"""A logical backup goes into a running cluster: roles first, then each database.
+
+Invariant: a restore fails if its content breaks off. ``psql`` takes the end of its input for the end of the dump, keeps
+the rows that it has, and ends with status 0. So it is killed, and PostgreSQL drops the unfinished statement.
+
+What is there already stays, so a dump can be restored into a cluster that an operator has filled with roles and empty
+databases; the messages about it are expected. Roles that exist keep their passwords: Secrets and pods have them.
+
+Reading a dump for a restore, and comparing what was read with the dump's description.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import logging
+import re
+import subprocess
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from pgarchive.compression import decompress
+from pgarchive.errors import Missing
+from pgarchive.progress import Progress, readable
+from pgarchive.store import Store
+from pgherd_instance.dumps import dump_store
+from pgherd_instance.dumps.dump_files import GLOBALS, StoredFile
+from pgherd_instance.errors import InstanceError
+
+# `pgherd restore --dump` finds the result in the log by this name, also when its version differs from the image's.
+logger = logging.getLogger("pgherd_instance.dump_restore")
+
+LATEST = "latest"
+EXPECTED = re.compile(r"already exists|current user cannot be dropped")
+SHOWN = 20
+"""Complaints in the message; the log has all."""
+DATABASES = "SELECT datname FROM pg_database"
+ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+PASSWORD = re.compile(rb" PASSWORD '[^']*'")
+
+
+def restore(store: Store, wanted: str, host: str) -> None:
+    """``wanted``: ``latest``, or the seconds since 1970 that name the dump. Login and port are in the environment.
+
+    :raises InstanceError: there is no such dump, or a part of it was refused, which the message names.
+    :raises ArchiveError: the dump cannot be read to its end; a part of it is restored.
+    """
+    known = dump_store.moments(store)
+    if not known:
+        raise InstanceError(f"{store} has no dump")
+    moment = known[-1] if wanted == LATEST else int(wanted) if wanted.isdecimal() else 0
+    if moment not in known:
+        raise InstanceError(f"{store} has no dump {wanted}; there are {', '.join(map(str, known))}")
+    logger.info("restoring %d from %s into %s", moment, store, host)
+    complaints, files = [], _files(store, moment)
+    reader = DumpReader(store, files)
+    for file in files:
+        if file.database:
+            complaints += _restore_database(reader.read(file), file.database, host)
+        else:
+            complaints += _run_sql(reader.read(file), host)
+    missing = {file.database for file in files if file.database} - set(_psql(host, DATABASES).splitlines())
+    complaints += [f"database {name} is missing" for name in sorted(missing)]
+    complaints = complaints or reader.differences()
+    if complaints:
+        more = f" and {len(complaints) - SHOWN} more" if len(complaints) > SHOWN else ""
+        raise InstanceError(f"the dump {moment} was restored but for this: {'; '.join(complaints[:SHOWN])}{more}")
+    # `pgherd restore` reports success only if it finds this line.
+    logger.info("%d is restored: %s", moment, readable(sum(file.size for file in files)))
+
+
+def _files(store: Store, moment: int) -> list[StoredFile]:
+    """The roles first. The reference's dumps have no description."""
+    try:
+        description = json.loads(b"".join(store.read(f"{moment}{dump_store.MANIFEST}")))
+    except Missing:
+        description = {}
+    files = [
+        StoredFile(file["name"], file["size"], file["sha256"], file["database"])
+        for file in description.get("files") or ()
+    ]
+    if not files:
+        name = f"{moment}{dump_store.DUMP}"
+        sizes = {stored.name: stored.size for stored in store.folder("").objects}
+        files = [StoredFile(name, sizes.get(name, 0), description.get("sha256", ""))]
+    return sorted(files, key=lambda file: not file.name.endswith(GLOBALS))
+
+
+def _run_sql(stored: Iterable[bytes], host: str) -> list[str]:
+    existing = set(_psql(host, ROLES).encode().splitlines())
+    content = _keeping(existing, decompress("gz", stored))
+    return _feed(
+        ["psql", "--no-psqlrc", "--quiet", "--host", host, "--file=-", dump_store.conninfo("postgres")], content
+    )
+
+
+def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
+    """The dump without what would change the passwords of existing roles. Roles stand before the first database."""
+    line, in_roles = b"", True
+    for piece in content:
+        if not in_roles:
+            yield piece
+            continue
+        *whole, line = (line + piece).split(b"\n")
+        for number, text in enumerate(whole):
+            if text.startswith(b"\\connect "):
+                in_roles = False
+                yield b"\n".join([*whole[number:], line])
+                line = b""
+                break
+            role = re.match(rb'(CREATE|ALTER) ROLE ("(?:[^"]|"")+"|[^ ;]+)', text)
+            if role is None or role[2] not in existing:
+                yield text + b"\n"
+            elif role[1] == b"ALTER":
+                yield PASSWORD.sub(b"", text) + b"\n"
+    yield line
+
+
+def _restore_database(content: Iterable[bytes], database: str, host: str) -> list[str]:
+    """Into the database of that name, which is made where it is missing."""
+    exists = database in _psql(host, DATABASES).splitlines()
+    target = dump_store.conninfo(database if exists else "postgres")
+    return _feed(["pg_restore", "--host", host, *([] if exists else ["--create"]), "--dbname", target], content)
+
+
+def _psql(host: str, query: str) -> str:
+    command = ["psql", "--no-psqlrc", "--host", host, "--tuples-only", "--no-align", "--command", query]
+    answer = subprocess.run([*command, dump_store.conninfo("postgres")], stdout=subprocess.PIPE, text=True, check=False)
+    if answer.returncode:
+        raise InstanceError(f"psql ended with status {answer.returncode}; its words are above")
+    return answer.stdout
+
+
+def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
+    """What the program complained about, without what is expected. Raises what ``content`` raises."""
+    complaints = []
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as program:
+        assert program.stdin is not None
+        assert program.stderr is not None
+        with ThreadPoolExecutor(1, "complaints") as thread:
+            said = thread.submit(program.stderr.read)
+            try:
+                with contextlib.suppress(BrokenPipeError):
+                    for piece in content:
+                        program.stdin.write(piece)
+                    program.stdin.close()
+            except BaseException:
+                program.kill()
+                program.wait()
+                # It holds content that no program reads any longer.
+                with contextlib.suppress(BrokenPipeError):
+                    program.stdin.close()
+                raise
+            lines = said.result().decode(errors="replace").splitlines()
+    for line in lines:
+        logger.info("%s: %s", command[0], line)
+        if "ERROR:" in line and not EXPECTED.search(line):
+            complaints.append(line.partition("ERROR:")[2].strip())
+    if program.returncode and not any("ERROR:" in line for line in lines):
+        complaints.append(f"{command[0]} ended with status {program.returncode}: {' '.join(lines[-2:])}")
+    return complaints
+
+
+class DumpReader:
+    """``files`` as the description has them. The reference writes no description: then ``sha256`` is empty."""
+
+    def __init__(self, store: Store, files: Sequence[StoredFile]) -> None:
+        self._store, self._files = store, files
+        self._progress = Progress("restoring the dump", sum(file.size for file in files))
+        self._read: dict[str, tuple[int, str]] = {}
+
+    def read(self, file: StoredFile) -> Iterator[bytes]:
+        """The content in pieces. Raises as :meth:`pgarchive.store.Store.read`."""
+        return self._noted(file, self._store.read(file.name))
+
+    def _noted(self, file: StoredFile, content: Iterator[bytes]) -> Iterator[bytes]:
+        checksum, size = hashlib.sha256(), 0
+        for piece in self._progress.counted(content):
+            checksum.update(piece)
+            size += len(piece)
+            self._read[file.name] = size, ""
+            yield piece
+        self._read[file.name] = size, checksum.hexdigest()
+
+    def differences(self) -> list[str]:
+        """What was not read as it is described. Call it after the last file."""
+        found = []
+        for file in self._files:
+            size, checksum = self._read.get(file.name, (0, ""))
+            if size != file.size:
+                found.append(f"{size} of {file.size} bytes of {file.name} were read")
+            elif file.sha256 and checksum and checksum != file.sha256:
+                found.append(f"{file.name} is damaged: its checksum is not that of the dump's description")
+        return found

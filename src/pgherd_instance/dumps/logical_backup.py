@@ -1,0 +1,141 @@
+"""The logical backup pod's program: a dump of a replica, compressed, into a store, and back (spec instance 5)."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import signal
+import ssl
+import subprocess
+import sys
+import time
+import urllib.parse
+import urllib.request
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from pgarchive.errors import ArchiveError
+from pgarchive.numbers import number, seconds
+from pgarchive.store import Store
+from pgherd_instance.dumps import dump_files, dump_restore, dump_store
+from pgherd_instance.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+"""Where a pod finds its own token, and the certificate of the API server."""
+
+
+def main(_: Sequence[str]) -> int:
+    """Returns 0 when the dump is complete, or restored where the environment names one.
+
+    :raises InstanceError: it cannot be made; nothing is left of it.
+    """
+    # Process 1 drops a signal that it has no handler for.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    environment = os.environ
+    try:
+        store = dump_store.open_place(environment)
+        if wanted := environment.get("LOGICAL_BACKUP_RESTORE"):
+            _restore(environment, store, wanted)
+            return 0
+        moment = _dump(environment, store)
+        for old in dump_store.outdated(
+            environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", ""), dump_store.moments(store)
+        ):
+            dump_store.remove(store, old)
+            logger.info("%d: removed, its time is over", old)
+        dump_store.remove_unfinished(store, moment)
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
+    return 0
+
+
+def _restore(environment: Mapping[str, str], store: Store, wanted: str) -> None:
+    cluster = environment["LOGICAL_BACKUP_RESTORE_INTO"]
+    members = pods({**environment, "SCOPE": cluster})
+    primaries = [pod for pod in members if pod["metadata"]["labels"]["spilo-role"] == "master"]
+    if not primaries:
+        raise InstanceError(f"cluster {cluster} has no primary to restore into")
+    host = str(primaries[0]["status"]["podIP"])
+    await_server(environment, host)
+    dump_restore.restore(store, wanted, host)
+
+
+def _dump(environment: Mapping[str, str], store: Store) -> int:
+    """Returns the moment that names the dump. A replica may end a long dump because it has to replay; the primary does
+    not, so it is the second try."""
+    moment, hosts = int(time.time()), sources(environment, pods(environment))[:2]
+    for host in hosts:
+        await_server(environment, host)
+        try:
+            if environment.get("LOGICAL_BACKUP_FORMAT") == "databases":
+                files = dump_files.by_database(host, store, moment, number(environment, "LOGICAL_BACKUP_JOBS"))
+            else:
+                files = dump_files.whole(host, store, moment)
+        except InstanceError as error:
+            if host == hosts[-1]:
+                raise
+            logger.warning("%s; trying %s", error, hosts[-1])
+            continue
+        dump_files.describe(store, moment, host, files)
+        logger.info("%d in %s: %d bytes, from %s", moment, store, sum(file.size for file in files), host)
+        break
+    return moment
+
+
+def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
+    """The cluster's members. Pods of poolers have a role, too."""
+    server, token, authority = _api_server(environment)
+    selector = f"{environment['CLUSTER_NAME_LABEL']}={environment['SCOPE']},spilo-role"
+    path = f"/api/v1/namespaces/{environment['POD_NAMESPACE']}/pods?labelSelector={urllib.parse.quote(selector)}"
+    request = urllib.request.Request(f"{server}{path}", headers={"Authorization": f"Bearer {token}"})
+    trust = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=authority))
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), trust)
+    with direct.open(request, timeout=30) as answer:
+        items: list[dict[str, Any]] = json.load(answer)["items"]
+    return [pod for pod in items if "connection-pooler" not in pod["metadata"]["labels"]]
+
+
+def _api_server(environment: Mapping[str, str]) -> tuple[str, str, str | None]:
+    """(address, token, file with the certificate to trust): of the kubeconfig that the node gives, else of the pod's
+    own account."""
+    if environment.get("KUBECONFIG"):
+        config = yaml.safe_load(Path(environment["KUBECONFIG"]).read_text())
+        return config["clusters"][0]["cluster"]["server"], config["users"][0]["user"]["token"], None
+    host, port = environment["KUBERNETES_SERVICE_HOST"], environment.get("KUBERNETES_SERVICE_PORT") or "443"
+    address = f"[{host}]" if ":" in host else host
+    return f"https://{address}:{port}", (ACCOUNT / "token").read_text().strip(), str(ACCOUNT / "ca.crt")
+
+
+def sources(environment: Mapping[str, str], members: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Addresses to read from, the best first: a replica that streams, so that the primary is spared, then the primary.
+
+    A replica that does not stream may lack anything that was written since it did.
+    """
+
+    def order(pod: Mapping[str, Any]) -> int:
+        metadata = pod["metadata"]
+        patroni = json.loads(metadata.get("annotations", {}).get("status") or "{}")
+        if metadata["labels"]["spilo-role"] != "replica":
+            return 1
+        return 0 if patroni.get("replication_state") == "streaming" else 2
+
+    running = sorted((pod for pod in members if pod["status"].get("podIP")), key=order)
+    if not running:
+        raise InstanceError(f"cluster {environment['SCOPE']} has no pod to dump from")
+    return [str(pod["status"]["podIP"]) for pod in running]
+
+
+def await_server(environment: Mapping[str, str], host: str) -> None:
+    pause = seconds(environment, "LOGICAL_BACKUP_CONNECT_RETRY_DELAY", 2)
+    attempts = number(environment, "LOGICAL_BACKUP_CONNECT_RETRIES")
+    for _ in range(attempts):
+        if subprocess.run(["pg_isready", "--quiet", "--host", host]).returncode == 0:
+            return
+        time.sleep(pause)
+    raise InstanceError(f"the server at {host} takes no connections, after {attempts} attempts")

@@ -1,0 +1,92 @@
+"""Replicas have the new version before it takes over, so that the cluster is never left with one copy.
+
+Each replica's pod copies the new server, which follows beside the primary, and goes on as its standby, beside the
+present data. When the new version takes over, the pod exchanges the two folders and has nothing left to copy
+(:mod:`pgherd_instance.upgrade.follow`).
+"""
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+import time
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.data.replay import private_server
+from pgherd_instance.errors import InstanceError
+from pgherd_instance.logical_upgrade import publisher, subscriber
+from pgherd_instance.logical_upgrade.preparation import reach, while_there_is_room
+from pgherd_instance.logical_upgrade.subscriber import PORT
+from pgherd_instance.server import connection
+from pgherd_instance.upgrade import checks, journal
+from pgherd_instance.upgrade.journal import Journal
+from pgherd_instance.upgrade.lock import COPY
+from pgherd_instance.upgrade.place import Place, remove, require_none_kept
+from pgherd_instance.upgrade.reporter import Reporter
+from pgherd_instance.upgrade.store import Store
+
+PAUSE = 1.0
+PATIENCE = 600.0
+"""Seconds without the new server after which nobody needs the copy any more."""
+RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
+
+
+def follow_copy(place: Place, store: Store, wish: Journal, _: argparse.Namespace) -> None:
+    """Runs until the pod exchanges its data, or somebody ends it. Raises InstanceError when the copy fails."""
+    reporter, folder, note = Reporter(store, wish), place.kept(wish.target), place.folder / COPY
+    if note.exists():  # of a program that died
+        remove(folder)
+    require_none_kept(place)
+    local = make_conninfo(**connection.local())
+    if lacking := checks.lacking_room(place, local, copies=True):
+        raise checks.Refused(*lacking)
+    journal.durably(note, folder.name)
+    reporter.say("check", f"PostgreSQL {wish.target} is copied beside the present data")
+    replication = connection.roles()[-1]
+    environment = {**place.environment(), "PGPASSWORD": replication.password}
+    try:
+        source = f"host={_leader(store)} port={PORT} user={replication.name} sslmode=require"
+        with while_there_is_room(place):
+            _copy(place, wish.target, folder, source, environment)
+            (folder / "standby.signal").touch(mode=0o600)
+            settings = {
+                **subscriber.settings(place, len(publisher.databases(local)), wish.target),
+                "hot_standby": "on",
+                "primary_conninfo": source,
+            }
+            programs = Path(place.program(wish.target, "postgres")).parent
+            with private_server(folder, programs, settings, environment) as socket:
+                _stay(reach(place, socket), reporter, wish.target)
+    finally:
+        remove(folder)
+        note.unlink(missing_ok=True)
+
+
+def _leader(store: Store) -> str:
+    leader = store.look().leader
+    host = urlsplit(leader.member.conn_url).hostname if leader and leader.member.conn_url else None
+    if host is None or leader is None or leader.name == store.name:
+        raise checks.Refused("there is no leader to copy")
+    return str(host)
+
+
+def _copy(place: Place, version: str, folder: Path, source: str, environment: dict[str, str]) -> None:
+    command = [place.program(version, "pg_basebackup"), "--pgdata", str(folder), "--dbname", source]
+    options = ["--wal-method=stream", "--checkpoint=fast", "--no-password"]
+    copied = subprocess.run([*command, *options], env=environment, capture_output=True, text=True, errors="replace")
+    if copied.returncode:
+        raise InstanceError(f"the new version cannot be copied: {copied.stderr.strip()[-300:]}")
+
+
+def _stay(conninfo: str, reporter: Reporter, version: str) -> None:
+    received = time.monotonic()
+    while time.monotonic() < received + PATIENCE:
+        with publisher.connected(conninfo, "postgres") as server:
+            if server.execute(RECEIVES).fetchone() != (0,):
+                received = time.monotonic()
+                reporter.say("ready", f"a standby of PostgreSQL {version} follows")
+        time.sleep(PAUSE)
+    raise InstanceError("the new version is not there any more")

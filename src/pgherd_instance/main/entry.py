@@ -1,0 +1,124 @@
+"""The main program of the container: environment → files → Patroni."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NoReturn
+
+import yaml
+
+from pgherd_instance import supervise
+from pgherd_instance.config import encoding, machine
+from pgherd_instance.config.configuration import Configured, configure, membership
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.machine import Machine
+from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.main import certificates, layout, pause, reexec, user, volume_lock
+from pgherd_instance.upgrade import journal
+from pgherd_instance.upgrade.journal import BETWEEN
+from pgherd_instance.upgrade.place import Place, kept, remove_new
+
+logger = logging.getLogger(__name__)
+
+
+def prepare() -> tuple[Environment, Machine]:
+    """Parse the environment, look at the machine. Writes nothing. Raises ConfigurationError."""
+    environment = parse(with_secret_files(os.environ))
+    return environment, machine.observe(environment, encoding.candidates(environment))
+
+
+def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | None:
+    """Add the version of the cluster's data where it matters: the data folder is empty, and there are several versions.
+
+    Returns None when this process was asked to end meanwhile. It becomes Patroni's supervisor afterwards, so it may
+    take Patroni's environment already now.
+    """
+    if observed.data_version or len(observed.installations) < 2:
+        return observed
+    os.environ.clear()
+    os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
+    # Imported when needed: it takes half a second.
+    from pgherd_instance.main import cluster_version
+
+    version = cluster_version.data_version(membership(environment))
+    return None if version is None else replace(observed, cluster_version=version)
+
+
+def show(_: Sequence[str]) -> int:
+    """Print the configuration, passwords left out, and change nothing."""
+    configured = configure(*prepare())
+    for role in configured.patroni["postgresql"]["authentication"].values():
+        role["password"] = "<redacted>"
+    yaml.safe_dump(configured.patroni, sys.stdout, sort_keys=False)
+    return 0
+
+
+def main(_: Sequence[str]) -> int:
+    """Turns into the supervisor; as root in a container, first into the user ``postgres``. Returns only when it was
+    asked to end before."""
+    if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
+        user.leave_root(paths)
+    # PostgreSQL's programs want a name, also those that bring the data in order.
+    user.ensure()
+    volume_lock.hold(parse(os.environ).paths.data)
+    environment, observed = prepare()
+    if settle(environment):
+        observed = machine.observe(environment, encoding.candidates(environment))
+    asked = ask_the_cluster(environment, observed)
+    if asked is None:
+        return 0
+    return become_supervisor(environment, configure(environment, asked))
+
+
+def settle(environment: Environment) -> bool:
+    """Bring the data in order that an upgrade left, here or on the leader; whether there was something to do.
+
+    Ends this process when it is asked to end meanwhile.
+    """
+    place = Place.of(environment)
+    entry = journal.read(place)
+    interrupted = entry is not None and entry.phase in BETWEEN
+    if not interrupted:
+        remove_new(place)
+    moved = os.environ.pop(reexec.MOVED, "")
+    if not (interrupted or moved or kept(place)):
+        return False
+    os.environ.clear()
+    os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
+    from pgherd_instance.upgrade.switch import settle_data
+
+    settle_data(place, membership(environment), entry if interrupted else None)
+    return True
+
+
+def become_supervisor(environment: Environment, configured: Configured) -> NoReturn:
+    """Write all that Patroni needs, and exchange this program for the one above Patroni."""
+    for note in configured.notes:
+        logger.warning("%s", note)
+    os.umask(0o022)
+    layout.make_folders(environment)
+    paths = environment.paths
+    if environment.pam_oauth2 and paths.root is None:
+        layout.write_pam(environment)
+    if paths.root is not None:
+        layout.write_scripts(paths.scripts)
+        layout.write_user_programs(environment, configured.bin_dir)
+    certificates.provide(environment)
+    if pause.forget(paths.data):
+        logger.warning("the copy of Patroni's configuration beside the data says pause; the store decides on that")
+    archive = layout.write_archives(environment, configured.bin_dir)
+    file = layout.write_patroni_yml(environment, configured.patroni)
+    logger.info("starting Patroni for member %s of cluster %s", environment.name, environment.scope)
+    supervisor = [sys.executable, "-m", supervise.__name__, str(paths.data), str(file)]
+    watched = map(str, certificates.files(environment))
+    sys.stderr.flush()
+    variables = {
+        **patroni_environment(environment, configured.bin_dir),
+        **reexec.keep(environment.variables),
+        **archive,
+    }
+    os.execve(sys.executable, [*supervisor, *watched], variables)

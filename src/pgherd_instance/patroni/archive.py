@@ -1,0 +1,54 @@
+"""Members keep WAL until the archive has it, whoever sent it.
+
+With ``archive_mode = on`` a standby removes WAL without asking, the latest at its promotion. What its primary had not
+archived when it died is then missing for ever, and no restore passes it. ``always`` makes a standby ask, too; the
+archiver leaves the work to the primary (``pgarchive.archiver.standby``). The cluster's configuration goes on saying
+``on``, because members of other images may read it, and ``off`` stays off.
+
+Tags by which each member tells of its archive (:mod:`pgherd_instance.archive.archive_status`), and of the data that it
+copies (:mod:`pgherd_instance.data.copy_progress`).
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any
+
+from patroni.ha import Ha
+from patroni.postgresql.config import ConfigHandler
+
+from pgherd_instance.archive import archive_status
+from pgherd_instance.data import copy_progress
+from pgherd_instance.main.backup_timer import VARIABLE
+
+
+def install() -> None:
+    """Before Patroni starts."""
+    _archive_on_standbys()
+    _add_tags()
+
+
+def _archive_on_standbys() -> None:
+    server_parameters = ConfigHandler.get_server_parameters
+
+    def with_ours(self: Any, config: dict[str, Any]) -> Any:
+        parameters = server_parameters(self, config)
+        archive_status.switched_off = bool(os.environ.get(VARIABLE)) and parameters.get("archive_mode") == "off"
+        if os.environ.get(VARIABLE) and parameters.get("archive_mode") == "on":
+            parameters["archive_mode"] = "always"
+        return parameters
+
+    ConfigHandler.get_server_parameters = with_ours
+
+
+def _add_tags() -> None:
+    tags = Ha.get_effective_tags
+
+    def with_archive(self: Any) -> dict[str, Any]:
+        data = Path(self.state_handler.data_dir)
+        facts = archive_status.read(data) if os.environ.get(VARIABLE) else {}
+        own = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
+        return {**tags(self), **{name: value for name, value in own.items() if value}}
+
+    Ha.get_effective_tags = with_archive

@@ -1,0 +1,1 @@
+"""The pod's own PostgreSQL server: connections, its log, and the work after a promotion."""

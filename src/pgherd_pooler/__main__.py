@@ -1,0 +1,12 @@
+"""``python -m pgherd_pooler``: the main process of the pooler container."""
+
+import os
+import sys
+
+from pgherd_pooler.pgbouncer import SettingError, main
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(os.environ))
+    except SettingError as error:
+        sys.exit(f"pooler: {error}")

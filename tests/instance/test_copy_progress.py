@@ -1,0 +1,28 @@
+"""What a member tells of the data that it copies."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from pgarchive.progress import say
+from pgherd_instance.data import basebackup, copy_progress
+
+
+def test_a_member_tells_how_far_a_copy_is_until_it_ends(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    with copy_progress.told(data, "restoring base_1"):
+        assert copy_progress.read(data) == "restoring base_1"
+        say("restoring base_1: 20 %")
+        assert copy_progress.read(data) == "restoring base_1: 20 %"
+    assert copy_progress.read(data) == ""
+    (tmp_path / "copying").write_text("of a program that was killed")
+    os.utime(tmp_path / "copying", (0, 0))
+    assert copy_progress.read(data) == ""
+
+
+def test_lines_of_pg_basebackup() -> None:
+    hit = basebackup.COPIED.match("  277504/941670 kB (29%), 0/1 tablespace (...a/pgroot/data_copy/base/5/16440)")
+    assert hit is not None
+    assert hit.groups() == ("277504", "941670")
+    assert basebackup.COPIED.match("pg_basebackup: error: connection to server failed") is None

@@ -1,0 +1,52 @@
+"""Names by which other programs find ours.
+
+Images, scripts on volumes and localkube's image table contain them. So do pods that keep running under localkube while
+pgherd is updated. Add to these lists; never remove from them.
+"""
+
+from __future__ import annotations
+
+import pkgutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pgherd_instance.__main__ import COMMANDS
+from pgherd_instance.dumps import dump_restore
+from pgherd_instance.patroni.startup_time import start_postmaster
+
+RELEASED_COMMANDS = {
+    "base-backup", "basebackup", "begin-timeline", "clone-from-archive", "clone-from-primary", "configure",
+    "finish-upgrade", "follow-upgrade", "forget-upgrade", "from-archive", "logical-backup", "mend-indexes",
+    "on-role-change", "post-init", "postgres-log", "prove-backup", "read-archive", "request-backup", "run", "scripts",
+    "upgrade",
+}  # fmt: skip
+
+
+def test_every_released_command_has_its_function() -> None:
+    assert COMMANDS.keys() >= RELEASED_COMMANDS
+    assert all(callable(pkgutil.resolve_name(target)) for target in COMMANDS.values())
+
+
+@pytest.mark.parametrize("module", ["__main__", "patroni.__main__", "supervise", "token_login"])
+def test_modules_that_run_as_programs_keep_their_names(module: str) -> None:
+    assert callable(pkgutil.resolve_name(f"pgherd_instance.{module}:main"))
+
+
+@pytest.mark.parametrize("module", ["pgherd_pooler", "pgherd_instance.pooler"])
+def test_the_pooler_starts_under_both_names(module: str, tmp_path: Path) -> None:
+    environment = {"PGHERD_POD_ROOT": str(tmp_path)}
+    done = subprocess.run([sys.executable, "-m", module], env=environment, capture_output=True, text=True)
+    assert done.returncode == 1
+    assert done.stderr.startswith("pooler: none of /run/pgbouncer"), "the pod root is empty"
+
+
+@pytest.mark.parametrize("module", ["quickness", "startup_time"])
+def test_a_running_patroni_finds_the_function_that_starts_postgresql(module: str) -> None:
+    assert pkgutil.resolve_name(f"pgherd_instance.patroni.{module}:start_postmaster") is start_postmaster
+
+
+def test_a_dump_restore_logs_under_the_name_that_the_command_line_searches_for() -> None:
+    assert dump_restore.logger.name == "pgherd_instance.dump_restore"
