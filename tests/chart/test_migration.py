@@ -240,7 +240,7 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
     config = at.account_kubeconfig(tmp_path, "plain", "pgherd")
     log = tmp_path / "operator.log"
     with operator(container, "plain", config, log):
-        eventually(lambda: "leads" in log.read_text(), "the operator leads")
+        eventually(lambda: "is the leader" in log.read_text(), "the operator leads")
     settings = at.server.call("GET", f"/api/v1/namespaces/plain/configmaps/{RELEASE}").body
     assert settings["data"] == FORMER_CONFIG_MAP
     assert not at.used("plain:pgherd").refusals

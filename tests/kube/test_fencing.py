@@ -14,7 +14,7 @@ from kube.conftest import Server, new_namespace, somebody_patches, until
 from kube.manifests import config_map
 from pgherd.errors import Fenced
 from pgherd.kube.client import Kube
-from pgherd.kube.election import PATIENCE, Election, LeaseSettings, own_identity
+from pgherd.kube.election import MAX_REFUSALS, Election, LeaseSettings, own_identity
 from pgherd.kube.fence import Fence
 from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
@@ -158,7 +158,7 @@ async def test_without_a_right_to_leases_the_record_stands_elsewhere(local: Serv
 
 async def test_a_server_that_starts_moves_nobody_to_another_record(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
-    local.faults.add("status", resource="leases.*", code=403, times=PATIENCE - 1)
+    local.faults.add("status", resource="leases.*", code=403, times=MAX_REFUSALS - 1)
     one = candidate(local_kube, namespace, "one")
     await until(lambda: one.leads)
     assert await holder(local_kube, namespace) == "one"

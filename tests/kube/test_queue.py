@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from pgherd.errors import Fenced
-from pgherd.kube.queue import LONGEST_BACKOFF, PATIENCE, Priority, Queue, work
+from pgherd.kube.queue import LONGEST_BACKOFF, MAX_OVERTAKES, Priority, Queue, work
 
 KEYS = st.sampled_from("abcdef")
 PRIORITIES = st.sampled_from(Priority)
@@ -45,11 +45,11 @@ class QueueMachine(RuleBasedStateMachine):
         assert key in ready, "a key that is busy or owes nothing was handed out"
         urgent = {one for one, priority in ready.items() if priority is Priority.CHANGE}
         if ready[key] is Priority.RESYNC:
-            assert not urgent or self.passed_over >= PATIENCE, "a resync went before a change"
+            assert not urgent or self.passed_over >= MAX_OVERTAKES, "a resync went before a change"
             self.passed_over = 0
         elif ready.keys() - urgent:
             self.passed_over += 1
-            assert self.passed_over <= PATIENCE, "a resync starves"
+            assert self.passed_over <= MAX_OVERTAKES, "a resync starves"
         else:
             self.passed_over = 0
         del self.owed[key]

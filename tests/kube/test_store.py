@@ -66,12 +66,12 @@ def test_a_younger_history_replaces_what_is_newer() -> None:
     store: Store[ConfigMap] = Store(CONFIG_MAPS, "cluster-name")
     store.put(view(CONFIG_MAPS, 9, data={"a": "new"}))
     assert store.put(view(CONFIG_MAPS, 3, data={"a": "old"})) is None
-    change = store.put(view(CONFIG_MAPS, 3, data={"a": "old"}), younger=True)
+    change = store.put(view(CONFIG_MAPS, 3, data={"a": "old"}), rewound=True)
     assert change is not None
     assert change.clusters == (Key("n", "c"),)
     store.put(view(CONFIG_MAPS, 9))
     assert store.drop(Key("n", "a"), 3) is None
-    assert store.drop(Key("n", "a"), 3, younger=True) is not None
+    assert store.drop(Key("n", "a"), 3, rewound=True) is not None
     assert len(store) == 0
 
 

@@ -1,25 +1,24 @@
-"""Talking to Kubernetes: one connection, caches that stay true, a queue per cluster, one leader.
+"""Kubernetes access: API client, informer caches, work queue and leader election.
 
-Reading and writing
-    * ``client.py``: ``Kube``, the verbs; ``execute.py``: commands in a container; ``attended_command.py``: the program
-      there that ends a command whose caller is gone; ``exec_pipe.py``: from one pod into another; ``port_forward.py``:
-      connections to a port of a pod
-    * ``resources.py``: the kinds; ``views.py``: how an answer is decoded; ``api_errors.py``: how a refusal becomes an
-      error
-    * ``connection.py``: HTTP; ``credentials.py``: where the server is and who we are; ``budget.py``: requests per
-      second; ``official.py``: what is taken from the official client
-    * ``reader.py``: the verbs that only read; ``call.py``: one request, whichever connection sends it
-    * ``plain_connection.py``: a small connection for read-only commands; ``kubeconfig.py``: where it finds the server
-    * ``identity.py``: calls in the name of a person of the console
-    * ``adoption.py``: fields that the reference operator wrote
-    * ``events.py``: events on a resource
+Client:
 
-Following
-    * ``caches.py``: all kinds; ``store.py``: the objects of one kind; ``informer.py``: how a store is kept true
-    * ``significance.py``: which changes matter; ``optional.py``: kinds that exist once somebody installs them
+* ``client.py``: ``Kube``, with all API verbs; ``reader.py``: the read-only verbs
+* ``resources.py``: supported kinds; ``views.py``: response decoding; ``api_errors.py``: error responses
+* ``connection.py``: the HTTP pool; ``call.py``: one request; ``budget.py``: the rate limit
+* ``credentials.py``: authentication; ``official.py``: imports from the official client; ``identity.py``: requests on
+  behalf of a console user
+* ``plain_connection.py``, ``kubeconfig.py``: a lightweight connection for read-only commands
+* ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;
+  ``exec_pipe.py``: a pipe between two pods; ``port_forward.py``: connections to a pod's port
+* ``adoption.py``: ownership of fields that the Zalando operator wrote; ``events.py``: the event recorder
 
-Working
-    * ``queue.py``: which cluster is next
-    * ``election.py``: who leads; ``lock.py``: where that is written down; ``fence.py``: what each write
-      asks first
+Caches:
+
+* ``caches.py``: all kinds; ``store.py``: the objects of one kind; ``informer.py``: keeps a store up to date
+* ``significance.py``: changes that trigger a reconcile; ``optional.py``: kinds whose CRD may not be installed
+
+Scheduling:
+
+* ``queue.py``: the work queue
+* ``election.py``: leader election; ``lock.py``: the leader record; ``fence.py``: the check before each write
 """

@@ -1,12 +1,11 @@
-"""Taking over objects that another program wrote by plain update.
+"""Adoption of objects that another program wrote with plain updates.
 
-Server-side apply removes a field only from its own manager's entry. What the reference operator wrote belongs to an
-entry ``postgres-operator``/``Update``: without this step a field of it that we do not want would stay for ever
-(kubernetes/kubernetes#99003). So before our first apply (``Metadata.adoptable``) that entry becomes ours; the apply
-after it then keeps what is wanted and removes the rest. It is what client-go's ``csaupgrade`` does.
+Server-side apply removes only fields that its own manager owns. Fields that the Zalando operator wrote belong to the
+entry ``postgres-operator``/``Update``, so obsolete ones would stay forever (kubernetes/kubernetes#99003). Before the
+first apply (``Metadata.adoptable``), that entry is therefore transferred to our manager, as client-go's ``csaupgrade``
+does. The next apply keeps the desired fields and removes the rest.
 
-One JSON patch of ``managedFields`` alone, valid for exactly the version that was read. Nothing else changes, and done
-twice it finds nothing to do.
+The transfer is one JSON patch of ``managedFields``, conditional on the version that was read. It is idempotent.
 """
 
 from __future__ import annotations
@@ -22,12 +21,12 @@ from pgherd.kube.resources import resource_of
 
 
 async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = REFERENCE_MANAGERS) -> bool:
-    """Turn the update entries of ``managers`` on an object into our own apply entry; ``False``: there is none.
+    """Merge the update entries of ``managers`` into our apply entry. Return False if there are none.
 
-    Only the parts that ``manifest`` has are taken over: of a Secret or an Endpoints object whose metadata alone is ours
-    the content stays theirs, or the apply after this would take it away.
+    Only top-level fields that occur in ``manifest`` are adopted. If we manage only the metadata of a Secret or
+    Endpoints object, its content must keep its owner, or the next apply would remove it.
 
-    Raises :class:`~pgherd.errors.Conflict` when the object changed meanwhile: look again.
+    Raises :class:`~pgherd.errors.Conflict` if the object changed in the meantime.
     """
     whole = await _whole(kube, manifest)
     rewritten = taken_over(whole["metadata"].get("managedFields") or [], managers, parts(manifest))
@@ -40,10 +39,10 @@ async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str
 async def adopt_as_it_is(
     kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = REFERENCE_MANAGERS
 ) -> None:
-    """Make an object ours as if we had applied ``manifest``, without writing any of it but our annotation.
+    """Take ownership as if ``manifest`` had been applied, but write only our annotation.
 
-    For objects that are as wanted in all that counts, and whose every write costs something (a Deployment replaces its
-    pods). From then on our digests say that it is current, until another manifest is wanted.
+    This is for objects that are already equivalent to the manifest and costly to update: a Deployment would replace its
+    pods. The object then counts as up to date until the desired manifest changes.
     """
     stamped = fingerprint.stamped(manifest)
     mark = {"metadata": {"annotations": {APPLIED: stamped["metadata"]["annotations"][APPLIED]}}}
@@ -69,10 +68,10 @@ async def _whole(kube: Kube, manifest: Mapping[str, Any]) -> dict[str, Any]:
 
 
 async def _patch(kube: Kube, manifest: Mapping[str, Any], read: Mapping[str, Any], operations: list[Any]) -> None:
-    """Patch the version that was read; raises Conflict when there is another one by now.
+    """Patch the version that was read. Raises Conflict if the object has changed since.
 
-    An API server reports the failed test of a JSON patch as 422, like a patch that is wrong. A Deployment's controller
-    writes to it whenever it changes, so this happens in the middle of an adoption, and passes by itself.
+    The API server returns 422 both for a failed JSON patch test and for an invalid patch. A failed test is common and
+    transient here, because the Deployment controller writes to a Deployment after every change.
     """
     ref = resource_of(manifest["kind"]).of(manifest)
     version = read["metadata"]["resourceVersion"]
@@ -81,7 +80,7 @@ async def _patch(kube: Kube, manifest: Mapping[str, Any], read: Mapping[str, Any
     except Invalid as refusal:
         if (await _whole(kube, manifest))["metadata"]["resourceVersion"] == version:
             raise
-        raise Conflict(f"{ref} changed while it was adopted; the next pass looks again", code=409) from refusal
+        raise Conflict(f"{ref} changed while it was being adopted; the next pass retries", code=409) from refusal
 
 
 def _replaced(entries: list[dict[str, Any]]) -> dict[str, Any]:
@@ -95,7 +94,7 @@ def _is(entry: Mapping[str, Any], managers: Container[str]) -> bool:
 def taken_over(
     entries: list[dict[str, Any]], managers: frozenset[str], parts: frozenset[str]
 ) -> list[dict[str, Any]] | None:
-    """The entries with the ``parts`` parts of those of ``managers`` merged into ours; ``None`` when they have none."""
+    """Return ``entries`` with ``parts`` moved from ``managers`` to our entry, or None if they own none of them."""
 
     def is_theirs(entry: Mapping[str, Any]) -> bool:
         return entry["operation"] == "Update" and _is(entry, managers)

@@ -1,7 +1,7 @@
-"""A refusal of the API server → the tree of :mod:`pgherd.errors`.
+"""Mapping of API server error responses to the exceptions of :mod:`pgherd.errors`.
 
-The server answers with a ``Status`` whose message is written for a person, so it is kept; what stands in front of a
-server (a proxy, an ingress) may answer with anything, of which one line is kept.
+The message of a ``Status`` is written for humans and is kept. A proxy or ingress in front of the server can return any
+body, which is truncated.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _CLASSES: dict[int, type[KubernetesError]] = {
 
 
 def refusal(action: str, code: int, body: bytes, headers: Mapping[str, str]) -> KubernetesError:
-    """The exception for an answer of 400 or more. ``action`` names the call: ``get Pod default/a``."""
+    """Return the exception for an HTTP status of 400 or above. ``action`` names the call: ``get Pod default/a``."""
     try:
         status = views.status.decode(body)
     except msgspec.MsgspecError:
@@ -42,7 +42,7 @@ def refusal(action: str, code: int, body: bytes, headers: Mapping[str, str]) -> 
 def from_status(
     action: str, status: views.Status, *, code: int = 0, retry_after: float | None = None
 ) -> KubernetesError:
-    """The exception for a Status, also for one inside a watch stream (which has no HTTP code of its own)."""
+    """Return the exception for a Status. A Status inside a watch stream has no HTTP ``code``."""
     code = status.code or code
     if retry_after is None and status.details and status.details.retry_after_seconds:
         retry_after = float(status.details.retry_after_seconds)
@@ -63,7 +63,7 @@ def _class_of(code: int, status: views.Status) -> type[KubernetesError]:
 
 
 def _from_another_history(status: views.Status) -> bool:
-    """504 "Too large resource version": this server has never issued the version that we have seen."""
+    """True for 504 "Too large resource version": this server never issued the version that we have seen."""
     causes = (status.details.causes if status.details else None) or []
     return "Too large resource version" in status.message or any(
         cause.reason == "ResourceVersionTooLarge" for cause in causes

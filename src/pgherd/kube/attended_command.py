@@ -1,12 +1,11 @@
 """Run a command in a container only as long as its caller is connected.
 
-This file runs in the container: its text is the program for Python there (:func:`pgherd.kube.execute.attended`).
-Kubernetes does not end a command whose connection breaks; it only closes the input. So this program watches its
-own input: the bytes for the command, one byte that says that they were all, and then nothing until the caller is gone.
+:func:`pgherd.kube.execute.attended` passes the text of this file to Python in the container. When an exec connection
+breaks, Kubernetes closes stdin but leaves the command running. This program therefore watches its own stdin. It expects
+the command's input, one byte that marks the input as complete, and then nothing until EOF.
 
-Arguments: the number of bytes for the command, a command as JSON that cleans up if the caller leaves early (may be
-empty), and the command. A command whose input breaks off never reads the end of it, so ``psql`` does not run half a
-statement.
+Arguments: the input size in bytes, a cleanup command as JSON (may be empty) to run if the caller disconnects early, and
+the command. If the input is truncated, the command never sees EOF, so ``psql`` does not run half a statement.
 """
 
 from __future__ import annotations
@@ -21,11 +20,11 @@ from typing import IO
 
 BLOCK = 65536
 GONE = 143
-"""Exit status if the caller left; no caller reads it."""
+"""Exit status after the caller has disconnected."""
 
 
 def feed(size: int, stdin: IO[bytes]) -> None:
-    """Pass on the input, close it if it was complete, and return when the caller is gone."""
+    """Forward the input, close it if it is complete, and return when the caller disconnects."""
     while size and (block := os.read(0, min(size, BLOCK))):
         size -= len(block)
         with contextlib.suppress(BrokenPipeError):
@@ -58,13 +57,13 @@ def main(size: str, cleanup: str, *command: str) -> int:
     status = running.wait()
     if not abandoned.is_set():
         return status if status >= 0 else 128 - status
-    if words := json.loads(cleanup):
-        subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if argv := json.loads(cleanup):
+        subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     return GONE
 
 
 if __name__ == "__main__":
-    ended = main(*sys.argv[1:])
+    code = main(*sys.argv[1:])
     sys.stderr.flush()
-    # The thread still reads, and would keep this program.
-    os._exit(ended)
+    # A normal exit could block on the thread that still reads stdin.
+    os._exit(code)

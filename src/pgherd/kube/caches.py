@@ -1,10 +1,10 @@
-"""All caches of the operator: what :mod:`pgherd.observe` reads instead of asking the server.
+"""The operator's caches, which :mod:`pgherd.observe` reads instead of querying the API server.
 
-A cache that has not been synced is no answer: wait for :meth:`Caches.synced` before the first reconcile. A standby
-keeps its caches running, so that it takes over with a full picture.
+Wait for :meth:`Caches.synced` before the first reconcile: until then the caches are incomplete. A standby operator
+keeps its caches running so that it can take over immediately.
 
-A kind that the server refuses to list or to watch is in no cache: :meth:`Caches.refusals` names it, and
-:mod:`pgherd.observe.children` asks for its objects at each look.
+A kind that the operator may not list or watch is not cached. :meth:`Caches.refusals` reports it, and
+:mod:`pgherd.observe.children` fetches its objects for each observation.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd.facts.teams import PostgresTeam
 from pgherd.facts.view import View
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.informer import Informer, Refusal, Timing
-from pgherd.kube.optional import follow, tell_refusals
+from pgherd.kube.optional import follow, log_refusals
 from pgherd.kube.resources import (
     CHILDREN,
     FOLLOWED_ON_REQUEST,
@@ -45,10 +45,10 @@ _LABELLED = (*CHILDREN, *OPTIONAL_CHILDREN, *FOLLOWED_ON_REQUEST)
 
 @dataclass(frozen=True)
 class Scope:
-    """What is watched.
+    """The objects to watch.
 
-    ``namespaces`` empty: all of them. Of ``resources`` those count that the caches have. ``children_label`` is the key
-    of a label that children have to bear; empty: all objects of their kinds.
+    Empty ``namespaces`` means all namespaces. ``resources`` without a store are ignored. ``children_label`` is a label
+    key that children must have; if it is empty, all objects of their kinds are watched.
     """
 
     namespaces: tuple[str, ...] = ()
@@ -66,7 +66,7 @@ class Scope:
         """One selection per namespace, or one for everything."""
         if resource is LOGIN_REQUESTS:
             return [Selection(fields=f"spec.signerName={SIGNER}")]
-        # People create operations, and name the cluster in the spec.
+        # Users create operations, which name the cluster in their spec and have no label.
         is_labelled = resource in _LABELLED and resource is not POSTGRES_OPERATIONS
         labels = self.children_label if is_labelled else ""
         namespaces = self.namespaces if self.namespaces and resource.namespaced else ("",)
@@ -102,28 +102,28 @@ class Caches:
         return self.store(resource).of_cluster(cluster)
 
     def clusters(self) -> list[Key]:
-        """All resources ``postgresql`` that are known."""
+        """Return the keys of all cached ``postgresql`` resources."""
         return sorted(self.store(POSTGRESQLS).keys())
 
     def nodes(self) -> Iterable[Node]:
-        """All nodes; none where they are not followed."""
+        """Return all nodes, or none if nodes are not watched."""
         return self.store(NODES) if NODES.kind in self._stores and NODES.kind not in self.refusals() else ()
 
     def postgres_teams(self) -> tuple[PostgresTeam, ...] | str:
-        """All ``PostgresTeam`` objects; a sentence when they may not be seen. None where the kind is not installed."""
+        """Return all ``PostgresTeam`` objects (none if the CRD is missing), or the reason why they are unknown."""
         if POSTGRES_TEAMS.kind not in self._stores:
-            return "PostgresTeam objects are not followed"
+            return "PostgresTeam objects are not watched"
         refusal = self.refusals().get(POSTGRES_TEAMS.kind)
         if refusal is not None and not refusal.missing:
-            return f"PostgresTeam objects cannot be seen: {refusal.error}"
+            return f"PostgresTeam objects cannot be read: {refusal.error}"
         return tuple(self.store(POSTGRES_TEAMS))
 
     def login_requests(self) -> Iterable[LoginRequest]:
-        """All of them; none where they are not followed."""
+        """Return all login requests, or none if they are not watched."""
         return self.store(LOGIN_REQUESTS) if LOGIN_REQUESTS.kind in self._stores else ()
 
     def refusals(self, namespace: str = "") -> dict[str, Refusal]:
-        """Kind → why its objects in this namespace are not followed."""
+        """Return, by kind, the reason why objects in this namespace cannot be watched."""
         return {
             informer.store.resource.kind: informer.refusal
             for informer in self.informers
@@ -140,22 +140,22 @@ class Caches:
         return sorted(key for key in clusters if key is not None)
 
     def fill(self, resource: Resource[V], views: Iterable[V]) -> None:
-        """Take what was listed for a single look, where nothing is followed."""
+        """Add listed objects, for a single observation without informers."""
         if resource.kind in self._stores:
             for view in views:
                 self.store(resource).put(view)
 
     def absorb(self, resource: Resource[Any], view: Any) -> None:
-        """Take an object as the server answered with it, so that no look shows the state before an own write.
+        """Cache the response to our own write, so that no later observation shows the state before it.
 
-        What changed is told like an event, which will not come again.
+        The change is reported now, because its watch event will be ignored as a duplicate.
         """
         for informer in self.informers:
             if informer.store.resource is resource and informer.follows(view):
                 informer.absorb(view)
 
     def forget(self, ref: Ref[Any], uid: str) -> None:
-        """The object with this uid is gone: the server has answered its deletion."""
+        """Remove the object with this UID after the server has confirmed its deletion."""
         for informer in self.informers:
             if informer.store.resource is ref.resource:
                 informer.forget(Key(ref.namespace, ref.name), uid)
@@ -167,16 +167,16 @@ class Caches:
         scope: Scope | None = None,
         timing: Timing = STEADY,
     ) -> NoReturn:
-        """Follow everything until cancelled. ``on_change`` is called at once and must be quick: it fills the queue."""
+        """Run all informers until cancelled. ``on_change`` is called synchronously and must be fast."""
         scope = scope or Scope(children_label=self.label)
 
-        def tell(change: Change) -> None:
+        def notify(change: Change) -> None:
             followed = change.old is None and change.new is None
             concerns_all = followed or change.resource is POSTGRES_TEAMS
             on_change(replace(change, clusters=tuple(self.clusters())) if concerns_all else change)
 
         self.informers[:] = [
-            Informer(kube, self.store(resource), selection, tell, timing)
+            Informer(kube, self.store(resource), selection, notify, timing)
             for resource in scope.resources
             if resource.kind in self._stores
             for selection in scope.selections(resource)
@@ -184,15 +184,15 @@ class Caches:
         for informer in self.informers:
             if informer.store.resource is NODES:
                 informer.consequence = (
-                    "primaries do not leave nodes that are cordoned. Cure: let it list and watch nodes"
+                    "primaries are not moved off cordoned nodes. To fix: grant list and watch on nodes"
                 )
             if informer.store.resource is LOGIN_REQUESTS:
                 informer.consequence = (
-                    "pgherd login gives nobody a login. Cure: let it list and watch certificatesigningrequests"
+                    "pgherd login does not work. To fix: grant list and watch on certificatesigningrequests"
                 )
         self._started.set()
         async with asyncio.TaskGroup() as group:
-            group.create_task(tell_refusals(self.informers, 8 * timing.first_backoff), name="missing rights")
+            group.create_task(log_refusals(self.informers, 8 * timing.first_backoff), name="missing rights")
             for informer in self.informers:
                 group.create_task(follow(kube, informer), name=f"informer {informer.store.resource}")
         raise AssertionError("informers end only by cancellation")

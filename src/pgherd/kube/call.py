@@ -1,4 +1,4 @@
-"""One request to the API server, whichever connection sends it."""
+"""An API request, independent of the connection that sends it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pgherd.kube.fence import Fence
 
 @dataclass(frozen=True)
 class TimeLimits:
-    """Seconds for the whole call, to connect, and between two pieces of the answer; None is without end."""
+    """Timeouts in seconds: for the whole call, for connecting, and between two reads. None means no limit."""
 
     total: float | None = 60
     connect: float = 10
@@ -20,9 +20,9 @@ class TimeLimits:
 
 @dataclass(frozen=True)
 class Call:
-    """One request. ``action`` names it in errors: verb and object. ``urgent`` ones do not wait for the budget.
+    """One request. ``action`` (verb and object) names it in errors. ``urgent`` requests bypass the rate limit.
 
-    ``fence`` has to hold when the request is sent, not when it begins to wait for the budget.
+    ``fence`` is checked just before the request is sent, after any wait for the rate limit.
     """
 
     method: str
@@ -36,12 +36,12 @@ class Call:
     fence: Fence | None = field(default=None, repr=False)
 
 
-class Fetching(Protocol):
-    """What reading needs of a connection."""
+class Fetcher(Protocol):
+    """The part of a connection that a reader needs."""
 
     @property
     def server(self) -> str:
         """Base URL."""
 
     async def fetch(self, call: Call) -> bytes:
-        """The whole body of the answer. Raises the tree of :mod:`pgherd.errors`."""
+        """Return the response body. Raises the exceptions of :mod:`pgherd.errors`."""

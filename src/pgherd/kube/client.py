@@ -1,9 +1,12 @@
-"""The verbs of Kubernetes, typed by :mod:`pgherd.kube.resources`.
+"""The Kubernetes API verbs, typed by :mod:`pgherd.kube.resources`.
 
-Invariants: a write never repeats itself (whether the server acted is unknown after :class:`Unreachable`, so the next
-reconcile looks); every write asks the fence first when there is one; a deletion can name exactly the object that was
-seen; the caches know the outcome of a write before its caller does, so no plan is made from the state before it.
-Writes of whole objects are server-side apply, so there is no read-modify-write anywhere.
+Invariants:
+
+* A write is never retried. After :class:`Unreachable` its outcome is unknown until the next reconcile observes it.
+* Every write checks the fence, if there is one.
+* A deletion can be restricted to exactly the object that was observed.
+* The caches receive the result of a write before the caller does, so no plan is based on the state before it.
+* Whole objects are written with server-side apply, never with read-modify-write.
 """
 
 from __future__ import annotations
@@ -35,8 +38,10 @@ Manifest = Mapping[str, Any]
 Operations = list[Any]
 
 NO_VERSION = "1"
-"""A resource version that no object has: etcd counts from 1 and gives 2 to the first write. So an apply with it
-creates, or is refused because the object has another one."""
+"""A resource version that no object has, because etcd assigns 2 to its first write.
+
+An apply with this version either creates the object or fails with a conflict.
+"""
 
 
 class PatchType(StrEnum):
@@ -48,7 +53,7 @@ class PatchType(StrEnum):
 
 @dataclass(frozen=True)
 class Preconditions:
-    """Exactly the object that was seen; an empty field is not checked."""
+    """Restricts a deletion to the object that was observed. Empty fields are not checked."""
 
     uid: str = ""
     version: str = ""
@@ -56,7 +61,7 @@ class Preconditions:
 
 @dataclass(frozen=True)
 class LogOptions:
-    """``tail`` in lines; ``previous`` is the container before the last restart."""
+    """``tail`` is a number of lines. ``previous`` selects the container before the last restart."""
 
     container: str = ""
     follow: bool = False
@@ -75,17 +80,17 @@ class LogOptions:
 
 
 class WriteListener(Protocol):
-    """Who has to know each own write at once (:class:`pgherd.kube.caches.Caches`)."""
+    """Receives the result of each write immediately (:class:`pgherd.kube.caches.Caches`)."""
 
     def absorb(self, resource: Resource[Any], view: Any) -> None:
-        """The object as the server answered the write with it."""
+        """Record the object that the server returned for a write."""
 
     def forget(self, ref: Ref[Any], uid: str) -> None:
-        """The object with this uid is gone."""
+        """Record that the object with this UID was deleted."""
 
 
 class Kube(Reader):
-    """One API server. All methods raise the tree of :mod:`pgherd.errors`: see :meth:`Connection.fetch`."""
+    """Client for one API server. For the exceptions of all methods, see :meth:`Connection.fetch`."""
 
     def __init__(
         self, connection: Connection, fence: Fence | None = None, listener: WriteListener | None = None
@@ -102,16 +107,16 @@ class Kube(Reader):
         return self.connection.credentials.namespace
 
     def fenced(self, fence: Fence, listener: WriteListener | None = None) -> Kube:
-        """The same server for the leader only: each write first requires ``fence`` to hold.
+        """Return a client that writes only while ``fence`` holds.
 
-        ``listener`` is told what came of each, before the caller is.
+        ``listener`` receives the result of each write before the caller does.
         """
         view = Kube(self.connection, fence, listener)
         view.learned = self.learned
         return view
 
     def acting_as(self, identity: Identity) -> Kube:
-        """The same server for calls that are made for somebody else."""
+        """Return a client that sends requests on behalf of ``identity``."""
         return Kube(self.connection.acting_as(identity))
 
     async def create(
@@ -123,9 +128,9 @@ class Kube(Reader):
         urgent: bool = False,
         manager: str = fingerprint.MANAGER,
     ) -> T:
-        """Create; raises :class:`~pgherd.errors.AlreadyExists`. For what must never overwrite; else :meth:`apply`.
+        """Create an object that must never be overwritten. For all others, use :meth:`apply`.
 
-        ``manager`` is recorded as the owner of the fields.
+        ``manager`` becomes the owner of the fields. Raises :class:`~pgherd.errors.AlreadyExists`.
         """
         ref = resource.of(manifest)
         call = Call(
@@ -141,10 +146,10 @@ class Kube(Reader):
     async def apply(
         self, resource: Resource[T], manifest: Manifest, *, dry_run: bool = False, absent: bool = False
     ) -> T:
-        """Server-side apply with our field manager and force, the fingerprint added.
+        """Add the fingerprint and send a forced server-side apply with our field manager.
 
-        A field that was in our last apply and is not in this one goes; fields of others stay. With ``absent``, raises
-        :class:`~pgherd.errors.Conflict` when the object exists.
+        Fields omitted since our last apply are removed; fields of other managers stay. With ``absent``, raises
+        :class:`~pgherd.errors.Conflict` if the object exists.
         """
         ref = resource.of(manifest)
         body = fingerprint.stamped(manifest)
@@ -173,7 +178,7 @@ class Kube(Reader):
         version: str = "",
         urgent: bool = False,
     ) -> T:
-        """Patch fields that are in no manifest of ours: a dict is a merge patch, a list a JSON patch.
+        """Patch fields that we do not apply. A dict is a merge patch, a list is a JSON patch.
 
         With ``version``, raises :class:`~pgherd.errors.Conflict` when the object has another resource version.
         """
@@ -192,7 +197,7 @@ class Kube(Reader):
         return await self._write(ref, call)
 
     async def try_patch(self, ref: Ref[T], body: Manifest) -> T:
-        """The object that a merge patch would make; nothing is changed."""
+        """Return the result of a merge patch without storing it (a dry run)."""
         call = Call("PATCH", ref.path, f"check a patch of {ref}", _dry(True), decoding.plain(body), PatchType.MERGE)
         return await self._read(ref.resource, call)
 
@@ -205,10 +210,10 @@ class Kube(Reader):
         grace: int | None = None,
         dry_run: bool = False,
     ) -> bool:
-        """Ask for deletion; ``False`` when the object is gone already.
+        """Request deletion. Return False if the object does not exist.
 
-        ``propagation`` is Background, Foreground or Orphan; ``grace`` seconds a pod may take to stop. Raises
-        :class:`~pgherd.errors.Conflict` when a precondition does not hold: another object has that name now.
+        ``propagation`` is Background, Foreground or Orphan. ``grace`` is a pod's grace period in seconds. Raises
+        :class:`~pgherd.errors.Conflict` if a precondition fails, for example because the object was recreated.
         """
         conditions = {"uid": only.uid, "resourceVersion": only.version}
         options: dict[str, Any] = {"kind": "DeleteOptions", "apiVersion": "v1", "propagationPolicy": propagation}
@@ -217,14 +222,14 @@ class Kube(Reader):
         if grace is not None:
             options["gracePeriodSeconds"] = grace
         if dry_run:
-            options["dryRun"] = ["All"]  # with a body, the server does not look at the query
+            options["dryRun"] = ["All"]  # the server ignores the query if there is a body
         call = Call("DELETE", ref.path, f"delete {ref}", _dry(dry_run), options, fence=self.fence)
         try:
             answer = await self.connection.fetch(call)
         except NotFound:
             return False
         if self._listener is not None and not dry_run:
-            if decoding.decode(views.AnyObject, answer).metadata.deleting:  # it ends later
+            if decoding.decode(views.AnyObject, answer).metadata.deleting:  # still terminating
                 self._listener.absorb(ref.resource, decoding.decode(ref.resource.view, answer))
             else:
                 self._listener.forget(ref, only.uid)
@@ -234,7 +239,7 @@ class Kube(Reader):
     async def watch(
         self, resource: Resource[Any], selection: Selection, since: str, lasting: float, idle: float
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Open a watch from a resource version: JSON lines, ended by the server after ``lasting`` seconds.
+        """Watch from resource version ``since``. The server sends JSON lines for ``lasting`` seconds.
 
         Raises :class:`~pgherd.errors.Unreachable` when nothing at all arrives for ``idle`` seconds.
         """
@@ -255,7 +260,7 @@ class Kube(Reader):
             yield response
 
     async def logs(self, pod: Ref[Any], options: LogOptions = LogOptions()) -> AsyncIterator[str]:
-        """Lines of a container's output, without their line ends; with ``follow`` until the container ends."""
+        """Yield a container's log lines without newlines. With ``follow``, continue until the container exits."""
         limits = TimeLimits(total=None) if options.follow else LONG
         call = Call("GET", f"{pod.path}/log", f"logs of {pod}", options.parameters, limits=limits)
         async with self.connection.stream(call) as response:
@@ -268,7 +273,7 @@ class Kube(Reader):
                 yield unfinished.decode("utf-8", "replace")
 
     async def close(self) -> None:
-        """Close the connection; calls that run fail as unreachable."""
+        """Close the connection. Requests in flight fail with Unreachable."""
         await self.connection.close()
 
     async def _write(self, ref: Ref[T], call: Call) -> T:

@@ -1,7 +1,7 @@
-"""One HTTP connection pool to one API server: the official client's, its answers raw.
+"""The HTTP connection pool to an API server.
 
-:class:`Connection` adds to the client's pool what every call needs: credentials that renew themselves, the request
-budget, errors as one tree, and counts for the metrics. It knows nothing of objects; :mod:`pgherd.kube.client` does.
+:class:`Connection` wraps the official client's pool and adds credential renewal, rate limiting, error mapping and
+request counts. It returns raw responses; :mod:`pgherd.kube.client` decodes them.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ _LOST = (aiohttp.ClientError, asyncio.TimeoutError, OSError)
 
 
 class Connection:
-    """The pool. ``counts`` holds calls by (method, collection path, HTTP status; 0 = no answer)."""
+    """The pool. ``counts`` counts requests by (method, HTTP status); status 0 means no response."""
 
     def __init__(self, credentials: Credentials, budget: Budget) -> None:
         configuration = credentials.configuration
-        configuration.connection_pool_maxsize = 0  # each watch holds one; the budget is the limit
+        configuration.connection_pool_maxsize = 0  # unlimited: each watch holds a connection
         configuration.client_session_kwargs = {"trust_env": False, "cookie_jar": aiohttp.DummyCookieJar()}
         self.credentials = credentials
         self.budget = budget
@@ -46,7 +46,7 @@ class Connection:
         self._api = ApiClient(configuration)
 
     def acting_as(self, identity: Identity) -> Connection:
-        """The same pool for calls of somebody else. Only the original is closed."""
+        """Return a connection for ``identity`` that shares this pool. Close only the original."""
         connection = copy.copy(self)
         connection.identity = identity
         return connection
@@ -57,17 +57,17 @@ class Connection:
         return self.credentials.server
 
     async def fetch(self, call: Call) -> bytes:
-        """Send, and return the whole body of the answer.
+        """Send a request and return the response body.
 
-        Raises the :class:`~pgherd.errors.KubernetesError` that the server's Status means, or :class:`Unreachable`: then
-        a write may or may not have happened.
+        Raises the :class:`~pgherd.errors.KubernetesError` that matches the server's Status, or :class:`Unreachable`.
+        After :class:`Unreachable`, a write may or may not have happened.
         """
         async with self.stream(call) as response:
             return await response.read()
 
     @asynccontextmanager
     async def stream(self, call: Call) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send, and hand out the answer while it arrives; errors as with :meth:`fetch`, also those of reading."""
+        """Send a request and yield the streaming response. Raises like :meth:`fetch`, also while reading."""
         try:
             response = await self._send(call)
             try:
@@ -119,9 +119,9 @@ class Connection:
     async def socket(
         self, path: str, parameters: list[tuple[str, str]], *, reads: bool = False
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """Open a WebSocket on the same pool (exec). The client's own offers only protocol v4, without proxies.
+        """Open a WebSocket on this pool. Set ``reads`` if the command that it runs is read-only.
 
-        ``reads``: what is run there changes nothing.
+        The official client's WebSocket supports only protocol v4 and no proxies.
         """
         self.identity.check(Call("GET" if reads else "CONNECT", path, f"connect {path}"))
         await self.budget.take()
@@ -149,14 +149,14 @@ class Connection:
             raise Unreachable(f"connect {path}: no answer from {self.server}: {error}") from error
 
     async def close(self) -> None:
-        """Close the pool; calls that run fail as unreachable."""
+        """Close the pool. Requests in flight fail with Unreachable."""
         await self._api.close()  # type: ignore[no-untyped-call]
 
 
 async def _ping(socket: aiohttp.ClientWebSocketResponse) -> None:
-    """Keep an idle connection open: proxies close one that carries nothing for a minute.
+    """Send pings, because proxies close a connection that is idle for a minute.
 
-    aiohttp's own heartbeat also closes the connection if an answer is late, which would end a long copy.
+    aiohttp's own heartbeat closes the connection if a pong is late, which would abort a long copy.
     """
     with contextlib.suppress(*_LOST):
         while not socket.closed:

@@ -1,8 +1,8 @@
-"""Where the API server is and who we are: everything about it is the official client's.
+"""API server address and credentials, loaded by the official client.
 
-The client loads kubeconfig files (contexts, merged files, certificates, token files, exec plugins, OIDC, proxies) and
-the service account of a pod. What it leaves to its caller is *when* credentials are loaded again: here, when the server
-says 401, and shortly before the end that an exec plugin announced.
+The client supports kubeconfig files (contexts, merged files, certificates, token files, exec plugins, OIDC, proxies)
+and a pod's service account. This module decides when to reload credentials: after a 401, and shortly before those from
+an exec plugin expire.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _UNUSABLE = (official.ConfigException, yaml.YAMLError, OSError, ValueError, KeyE
 
 
 class Credentials:
-    """A loaded configuration that can renew itself. ``namespace`` is the default one of the context or the pod."""
+    """Renewable client configuration. ``namespace`` is the default namespace of the context or the pod."""
 
     def __init__(self, configuration: Configuration, loader: Any, namespace: str) -> None:
         self.configuration = configuration
@@ -44,11 +44,11 @@ class Credentials:
 
     @property
     def in_pod(self) -> bool:
-        """They are those of the service account of this pod, not of a kubeconfig."""
+        """True if the credentials come from the pod's service account, not from a kubeconfig."""
         return self._loader is None
 
     async def authorization(self) -> str:
-        """Value of the Authorization header, ``""`` when certificates are all there is."""
+        """Return the Authorization header, or ``""`` if only a client certificate is used."""
         expiry = getattr(self._loader, "exec_plugin_expiry", None)
         if isinstance(expiry, datetime) and datetime.now(UTC) > expiry - _EARLY:
             await self._load()
@@ -56,7 +56,7 @@ class Credentials:
         return str(token).strip() if token else ""
 
     async def renew(self, api: ApiClient, refused: str) -> bool:
-        """Load the credentials again after ``refused`` was answered with 401; is there anything new to try?"""
+        """Reload the credentials after the header ``refused`` got a 401. Return True if they changed."""
         async with self._renewing:
             if self._loader is None or await self.authorization() != refused:
                 return self._loader is not None
@@ -76,14 +76,14 @@ class Credentials:
 async def load(kubeconfig: str | Path | None = None, context: str | None = None) -> Credentials:
     """Load credentials: the given file, ``$KUBECONFIG``, ``~/.kube/config``, else the pod's service account.
 
-    Raises :class:`PgherdError` that says what is missing and what to do.
+    Raises :class:`PgherdError` if there are no usable credentials.
     """
     configuration = Configuration()
     # Certificates of many distributions lack the key identifiers that Python 3.13 demands; client-go never did.
     configuration.disable_strict_ssl_verification = True
     path = kubeconfig_path(kubeconfig)
     if path is None and "KUBERNETES_SERVICE_HOST" not in os.environ:
-        raise PgherdError("no kubeconfig found; set KUBECONFIG or pass --kubeconfig, or start a local one: pgherd up")
+        raise PgherdError("no kubeconfig found; set KUBECONFIG or pass --kubeconfig, or start locally with: pgherd up")
     try:
         if path is None:
             official.load_incluster_config(configuration)  # type: ignore[no-untyped-call]
@@ -105,18 +105,18 @@ def _account_namespace() -> str:
 
 
 def _check_exec_plugin(loader: Any, configuration: Configuration, path: str | None) -> None:
-    """The client only logs the failure of a plugin; without credentials every call would be refused."""
+    """Raise if an exec plugin failed. The official client only logs this, and every request would then fail."""
     user = getattr(loader, "_user", None)
     if user and "exec" in user and not configuration.api_key and not configuration.cert_file:
         command = user["exec"]["command"]
-        raise PgherdError(f"kubeconfig {path}: the exec plugin {command!r} gave no credentials; run it by hand")
+        raise PgherdError(f"kubeconfig {path}: the exec plugin {command!r} gave no credentials; run it to see why")
 
 
 def _proxy(server: str) -> str | None:
-    """Proxy of the environment for this server; never one for this machine itself, as in Go's clients.
+    """Return the proxy that the environment sets for this server. As in Go, loopback is never proxied.
 
-    Asked once: aiohttp's ``trust_env`` reads the environment and ``~/.netrc`` at each request, which costs three times
-    the request itself (docs/develop/decisions/002-kubernetes-connection.md).
+    This is resolved once. aiohttp's ``trust_env`` reads the environment and ``~/.netrc`` for each request, which costs
+    three times as much as the request itself.
     """
     url = URL(server)
     host = url.host or ""

@@ -1,21 +1,22 @@
-"""One leader: election by a Lease, and the fence that the leader's effects pass.
+"""Leader election with a Lease. The leader's actions are guarded by a fence.
 
-Invariant: at no moment do two candidates' fences hold. A holder may act until ``renew`` seconds after it *sent* its
-last successful renewal; another candidate may take the Lease only after it has seen it unchanged for its whole
-``duration``, which is longer. Each reckons on its own monotonic clock; the times in the Lease are for people.
+Invariant: the fences of two candidates never hold at the same time. The holder may act until ``renew`` seconds after it
+*sent* its last successful renewal. Another candidate may take the Lease only after seeing it unchanged for
+``duration``, which is longer. Each uses its own monotonic clock; the timestamps in the Lease are informational.
 
-A renewal that fails is tried again until the deadline; then :meth:`Election.run` stops the work and raises
-:class:`~pgherd.errors.Fenced`, also when the server hangs instead of answering. On an orderly stop the Lease is given
-back after the work has ended, so a standby takes over at its next look (``retry`` seconds), not after ``duration``.
-That holds for a stop at any moment, also while the answer to the first write of the Lease is on its way.
+A failed renewal is retried until the deadline. Then :meth:`Election.run` stops the work and raises
+:class:`~pgherd.errors.Fenced`, even if a request hangs. Renewals bypass the rate limit, so load cannot cost the Lease.
 
-An operator that may not have a Lease writes the same record elsewhere (:mod:`pgherd.kube.lock`), after it was refused
-:data:`PATIENCE` times in a row while the other record could be read: a server that has just started, or does not know
-our login, refuses everything for a while, and two candidates with two records would both lead.
+A graceful shutdown releases the Lease after the work has stopped, so a standby takes over within ``retry`` seconds
+instead of ``duration``. This also holds while the first write of the Lease is in flight.
 
-Why not the official client's ``leaderelection``: its renewal deadline does not bound a request that hangs, a refused
-connection ends it, it compares wall clocks, and it never gives a Lease back (decision 002, kubernetes-connection).
-Renewals do not wait for the request budget: a busy operator must not lose its Lease over being busy.
+Without permission for Leases, the record is kept in another object (:mod:`pgherd.kube.lock`). This fallback requires
+:data:`MAX_REFUSALS` consecutive refusals while the other object is readable. A server that has just started, or does
+not recognize our credentials, refuses everything for a while, and candidates that use different records would both
+become leader.
+
+The official client's ``leaderelection`` is not used: its deadline does not cover a hanging request, it exits on a
+refused connection, it compares wall clocks, and it never releases a Lease.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from pgherd.kube.lock import ADDRESS, KINDS, Lock
 
 __all__ = ["Election", "Fence", "LeaseSettings", "lease_name", "own_identity"]
 
-PATIENCE = 3
+MAX_REFUSALS = 3
 
 logger = logging.getLogger(__name__)
 
@@ -51,10 +52,10 @@ def own_identity() -> str:
 
 
 def lease_name(controller_id: str) -> str:
-    """One leader for the clusters of each controller id (spec lifecycle 1.5): ``pgherd``, or ``pgherd-ID``.
+    """Return ``pgherd`` or ``pgherd-ID``: each controller ID has its own leader (spec lifecycle 1.5).
 
-    What no object's name may contain becomes a hyphen: ids that only differ there share a leader, which is safe. The
-    chart grants rights on the same name (``pgherd.leaseName``).
+    Characters that are invalid in a name become hyphens. IDs that differ only in those share a leader, which is safe.
+    The chart grants permissions on the same name (``pgherd.leaseName``).
     """
     tail = re.sub(r"[^a-z0-9.]+", "-", controller_id.lower()).strip("-.")
     return f"pgherd-{tail}" if tail else "pgherd"
@@ -62,7 +63,7 @@ def lease_name(controller_id: str) -> str:
 
 @dataclass(frozen=True)
 class LeaseSettings:
-    """Seconds, as usual in Kubernetes: lease 15, renew deadline 10, retry 2. ``identity`` names this candidate."""
+    """Lease timings in seconds, with the usual Kubernetes defaults. ``identity`` names this candidate."""
 
     namespace: str
     name: str = lease_name("")
@@ -77,9 +78,9 @@ class LeaseSettings:
 
 
 class Election:
-    """One candidate. ``fence`` holds while it leads; ``holder`` is the leader that it saw last.
+    """One candidate. ``fence`` holds while it is the leader; ``holder`` is the last leader that it saw.
 
-    ``address``: where this candidate answers questions, written down while it leads; ``holder_address``: the leader's.
+    ``address`` is this candidate's API URL, published while it is the leader. ``holder_address`` is the leader's.
     """
 
     def __init__(self, kube: Kube, settings: LeaseSettings) -> None:
@@ -100,12 +101,12 @@ class Election:
         return self._locks[0]
 
     async def run(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Wait for the Lease, then work until that ends, this is cancelled, or the Lease is lost (``Fenced``)."""
+        """Acquire the Lease, then run ``work`` until it returns or is cancelled. Raises Fenced if the Lease is lost."""
         try:
             await self._acquire()
         except asyncio.CancelledError:
             if self._wrote:
-                await self._give_back()
+                await self._release()
             raise
         working = asyncio.ensure_future(work())
         renewing = asyncio.ensure_future(self._renew())
@@ -118,7 +119,7 @@ class Election:
             self.fence.close()
             await _stopped(renewing)
             if renewing.cancelled():
-                await self._give_back()
+                await self._release()
         if not renewing.cancelled():
             renewing.result()
         working.result()
@@ -126,7 +127,7 @@ class Election:
     async def _acquire(self) -> None:
         while True:
             if await self._try_to_take():
-                logger.info("%s: %s leads", self._lock, self.settings.identity)
+                logger.info("%s: %s is the leader", self._lock, self.settings.identity)
                 return
             await asyncio.sleep(self.settings.retry * (0.9 + 0.2 * random.random()))
 
@@ -141,20 +142,20 @@ class Election:
             await self._count_refusal()
             return False
         except (PgherdError, TimeoutError) as error:
-            logger.warning("%s: %s", self._lock, str(error) or "no answer in time")
+            logger.warning("%s: %s", self._lock, str(error) or "timed out")
             return False
 
     async def _count_refusal(self) -> None:
-        """Go on with another kind of record once it is certain that this one is not allowed, and others are."""
+        """Fall back to the next kind of record if this one is persistently forbidden and another is readable."""
         try:
             async with asyncio.timeout(self.settings.renew / 2):
                 others = [await lock.is_readable() for lock in self._locks[1:]]
         except (PgherdError, TimeoutError):
             return
         self._refusals = self._refusals + 1 if any(others) else 0
-        if self._refusals >= PATIENCE:
+        if self._refusals >= MAX_REFUSALS:
             del self._locks[0]
-            logger.warning("who leads is written into %s instead. Cure: give the right to Leases", self._lock)
+            logger.warning("using %s for leader election instead. To fix: grant access to Leases", self._lock)
 
     async def _take(self) -> bool:
         sent = self._now()
@@ -181,7 +182,7 @@ class Election:
         return True
 
     async def _renew(self) -> NoReturn:
-        """Renew until that fails for too long or somebody else holds the Lease; then raise ``Fenced``."""
+        """Keep renewing. Raises Fenced when the deadline passes or another candidate holds the Lease."""
         while True:
             await asyncio.sleep(min(self.settings.retry, max(0.0, self._deadline - self._now())))
             sent = self._now()
@@ -190,14 +191,14 @@ class Election:
                     self._hold(await self._lock.write(self._spec(), self._version, self.address), sent)
                 continue
             except (Conflict, NotFound):
-                await self._look_who_holds()
+                await self._check_holder()
             except (PgherdError, TimeoutError) as error:
-                logger.warning("%s: could not be renewed: %s", self._lock, str(error) or "no answer in time")
+                logger.warning("%s: could not be renewed: %s", self._lock, str(error) or "timed out")
             if self._now() >= self._deadline:
                 raise Fenced(f"{self._lock} could not be renewed for {self.settings.renew:.0f} s; the work was stopped")
 
-    async def _look_who_holds(self) -> None:
-        """After a conflict: an answer of ours was lost, or somebody took the Lease (they should not have)."""
+    async def _check_holder(self) -> None:
+        """Read the Lease after a conflict: either a response was lost, or another client took the Lease too early."""
         try:
             async with asyncio.timeout_at(self._deadline):
                 lease = await self._lock.read()
@@ -207,20 +208,20 @@ class Election:
             return
         self._saw(lease)
         if self.holder != self.settings.identity:
-            raise Fenced(f"{self._lock} was taken by {self.holder or 'nobody'}; the work was stopped")
+            raise Fenced(f"{self._lock} was taken by {self.holder or 'an unknown client'}; the work was stopped")
 
-    async def _give_back(self) -> None:
-        nobody = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": _wall_clock()}
+    async def _release(self) -> None:
+        released = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": _wall_clock()}
         try:
             async with asyncio.timeout(self.settings.retry):
                 lease = await self._lock.read()
                 while lease.spec.holder_identity == self.settings.identity:
                     try:
-                        lease = await self._lock.write(nobody, lease.metadata.resource_version)
-                    except Conflict:  # a write of ours that was under way arrived meanwhile
+                        lease = await self._lock.write(released, lease.metadata.resource_version)
+                    except Conflict:  # one of our own writes was still in flight
                         lease = await self._lock.read()
         except (PgherdError, TimeoutError) as error:
-            logger.info("%s: not given back, it expires by itself: %s", self._lock, error)
+            logger.info("%s: could not be released and will expire: %s", self._lock, error)
 
     def _hold(self, lease: Lease, sent: float) -> None:
         self._saw(lease)

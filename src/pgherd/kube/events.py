@@ -1,11 +1,13 @@
-"""Kubernetes events on a resource: what ``kubectl describe`` shows to a person.
+"""Recorder of Kubernetes events, as shown by ``kubectl describe``.
 
-Invariant: telling never changes what is done. :meth:`Recorder.record` neither waits nor fails; writing happens behind,
-and an event that cannot be written is dropped with a line in the log. Equal events become one with a count (its name is
-a digest of what it says, so also over a restart), and one object may cause 25 at once, then one a minute. What is said
-for the first time about one object with one reason within a second becomes one event: a new cluster has three Secrets.
+Invariant: recording never affects a reconcile. :meth:`Recorder.record` neither blocks nor fails. Events are written in
+the background; one that cannot be written is logged and dropped.
 
-Component ``postgres-operator``, types and reasons are the reference's (spec lifecycle 0.3).
+Identical events become one event with a count, even across restarts, because the name is a digest of the content. Each
+object is limited to a burst of 25 events, then one per minute. New events with the same object and reason within one
+second are merged, such as those for the three Secrets of a new cluster.
+
+The component (``postgres-operator``), types and reasons match the Zalando operator (spec lifecycle 0.3).
 """
 
 from __future__ import annotations
@@ -28,12 +30,12 @@ logger = logging.getLogger(__name__)
 COMPONENT = "postgres-operator"
 NORMAL, WARNING = "Normal", "Warning"
 
-PENDING_AT_MOST = 1000
-KNOWN_AT_MOST = 4096
+MAX_PENDING = 1000
+MAX_KNOWN = 4096
 BURST = 25
 INTERVAL = 60.0
-GATHERING = 1.0
-"""Seconds from the first thing said until it is written."""
+BATCH_SECONDS = 1.0
+"""Seconds to collect further events before writing."""
 LONGEST_MESSAGE = 1024
 
 
@@ -48,9 +50,9 @@ class RecordedEvent:
 
     @property
     def name(self) -> str:
-        """Name of the Event object: the same for the same words about the same object."""
-        words = "\0".join((self.about.uid, self.about.kind, self.type, self.reason, self.message))
-        return f"{self.about.name}.{blake2b(words.encode(), digest_size=8).hexdigest()}"
+        """Name of the Event object, derived from the involved object and the content."""
+        content = "\0".join((self.about.uid, self.about.kind, self.type, self.reason, self.message))
+        return f"{self.about.name}.{blake2b(content.encode(), digest_size=8).hexdigest()}"
 
 
 class Recorder:
@@ -65,27 +67,27 @@ class Recorder:
         self._due: OrderedDict[str, float] = OrderedDict()
 
     def record(self, about: ObjectReference, type_: str, reason: str, message: str) -> None:
-        """Say something about an object. The message is a sentence without secrets; it is cut at 1,024 characters."""
+        """Queue an event. The message must not contain secrets, and is truncated to 1,024 characters."""
         event = RecordedEvent(about, type_, reason, message[:LONGEST_MESSAGE])
         if event not in self._pending:
             if not self._allowed(about.uid or about.name):
-                logger.info("event about %s/%s dropped, too many: %s", about.namespace, about.name, reason)
+                logger.info("event about %s/%s dropped by the rate limit: %s", about.namespace, about.name, reason)
                 return
-            if len(self._pending) >= PENDING_AT_MOST:
+            if len(self._pending) >= MAX_PENDING:
                 self._pending.popitem(last=False)
         self._pending[event] = self._pending.get(event, 0) + 1
         self._wake.set()
 
     async def run(self) -> NoReturn:
-        """Write what is pending, for ever."""
+        """Write pending events until cancelled."""
         while True:
             await self._wake.wait()
-            await asyncio.sleep(GATHERING)
+            await asyncio.sleep(BATCH_SECONDS)
             self._wake.clear()
             await self.flush()
 
     async def flush(self) -> None:
-        """Write what is pending now: also at the end, before the connection closes."""
+        """Write all pending events now. Call this before closing the connection."""
         while self._pending:
             event, times = self._joined(*self._pending.popitem(last=False))
             try:
@@ -96,7 +98,7 @@ class Recorder:
                 logger.exception("event %r of %s not written", event.reason, event.about.name)
 
     def _joined(self, earliest: RecordedEvent, times: int) -> tuple[RecordedEvent, int]:
-        """With what else is pending of the same kind. What repeats itself keeps its own words, and so its count."""
+        """Merge pending events with the same object and reason. Repeated events stay separate, to keep their count."""
         alike = [earliest] if self._is_first(earliest, times) else []
         for event, count in self._pending.items():
             fits = sum(len(part.message) + 2 for part in (*alike, event)) <= LONGEST_MESSAGE
@@ -150,28 +152,28 @@ class Recorder:
             "count": times,
         }
         await self._kube.create(EVENTS, manifest)
-        self._know(event, times)
+        self._remember(event, times)
 
     async def _count(self, event: RecordedEvent, count: int) -> None:
         ref = EVENTS.at(_namespace(event), event.name)
         await self._kube.patch(ref, {"count": count, "lastTimestamp": _wall_clock()})
-        self._know(event, count)
+        self._remember(event, count)
 
-    def _know(self, event: RecordedEvent, count: int) -> None:
+    def _remember(self, event: RecordedEvent, count: int) -> None:
         self._counts[event.name] = count
         self._counts.move_to_end(event.name)
-        if len(self._counts) > KNOWN_AT_MOST:
+        if len(self._counts) > MAX_KNOWN:
             self._counts.popitem(last=False)
 
     def _allowed(self, subject: str) -> bool:
-        """Virtual scheduling, as in :mod:`pgherd.kube.budget`, but whoever comes too early is turned away."""
+        """Apply the rate limit as :mod:`pgherd.kube.budget` does, but reject instead of waiting."""
         now = asyncio.get_running_loop().time()
         due = max(self._due.get(subject, now), now)
         if due - (BURST - 1) * INTERVAL > now:
             return False
         self._due[subject] = due + INTERVAL
         self._due.move_to_end(subject)
-        if len(self._due) > KNOWN_AT_MOST:
+        if len(self._due) > MAX_KNOWN:
             self._due.popitem(last=False)
         return True
 

@@ -1,7 +1,7 @@
-"""What a command in one pod prints is the input of a command in another pod. It streams; nothing is kept here.
+"""A streaming pipe from a command in one pod to a command in another.
 
-Invariant: the second command reads ``last`` only after the first one has ended well. So where ``last`` is a COMMIT,
-half of the data is never committed, whoever dies.
+Invariant: the target receives ``last`` only after the source has succeeded. If ``last`` is a COMMIT, partial data is
+never committed, whichever process dies.
 """
 
 from __future__ import annotations
@@ -29,14 +29,14 @@ from pgherd.kube.execute import (
 )
 from pgherd.kube.resources import Ref
 
-PIECE = 1 << 16
-MOST_WORDS = 1 << 16
-"""Of what the first command complains, the last bytes are kept."""
+CHUNK = 1 << 16
+MAX_STDERR = 1 << 16
+"""Bytes to keep from the end of the source's stderr."""
 
 
 @dataclass(frozen=True)
 class End:
-    """A command in a container."""
+    """One end of the pipe: a command in a container."""
 
     pod: Ref[Any]
     container: str
@@ -44,9 +44,9 @@ class End:
 
     def parameters(self, *channels: str) -> list[tuple[str, str]]:
         """Query parameters."""
-        words = [("command", word) for word in self.argv]
+        command = [("command", argument) for argument in self.argv]
         return [
-            *words,
+            *command,
             *((channel, "true") for channel in (*channels, "stdout", "stderr")),
             ("container", self.container),
         ]
@@ -57,7 +57,7 @@ class End:
 
 @dataclass(frozen=True)
 class Piped:
-    """How both ended, and how many bytes went over. ``source`` is None when the target ended first."""
+    """Results of both commands, and the bytes transferred. ``source`` is None if the target exited first."""
 
     source: Executed | None
     target: Executed
@@ -65,22 +65,22 @@ class Piped:
 
 
 async def pipe(kube: Kube, source: End, target: End, first: bytes = b"", last: bytes = b"") -> Piped:
-    """Run both to their ends. ``first`` is read before what the source prints, ``last`` after it.
+    """Run both commands to completion. The target reads ``first``, the source's output, then ``last``.
 
-    Raises :class:`~pgherd.errors.Unreachable` when a connection broke: the target may have read everything, or not.
+    Raises :class:`~pgherd.errors.Unreachable` if a connection breaks. The target may still have read everything.
     """
     async with (
         kube.connection.socket(f"{target.pod.path}/exec", target.parameters("stdin")) as sink,
-        kube.connection.socket(f"{source.pod.path}/exec", source.parameters()) as spring,
+        kube.connection.socket(f"{source.pod.path}/exec", source.parameters()) as upstream,
     ):
         require_end_of_input(sink, str(target))
         reading = asyncio.create_task(collect(sink, str(target)))
-        writing = asyncio.create_task(_carry(spring, sink, str(source), (first, last)))
+        writing = asyncio.create_task(_copy(upstream, sink, str(source), (first, last)))
         try:
             await asyncio.wait((reading, writing), return_when=asyncio.FIRST_COMPLETED)
             if writing.done() and not isinstance(writing.exception(), ConnectionError):
-                ended, size = writing.result()
-                return Piped(ended, await reading, size)
+                result, size = writing.result()
+                return Piped(result, await reading, size)
             return Piped(None, await reading, 0)
         finally:
             for task in (reading, writing):
@@ -88,35 +88,35 @@ async def pipe(kube: Kube, source: End, target: End, first: bytes = b"", last: b
             await asyncio.gather(reading, writing, return_exceptions=True)
 
 
-async def _carry(
-    spring: aiohttp.ClientWebSocketResponse,
+async def _copy(
+    upstream: aiohttp.ClientWebSocketResponse,
     sink: aiohttp.ClientWebSocketResponse,
     action: str,
     around: tuple[bytes, bytes],
 ) -> tuple[Executed, int]:
-    """(how the source ended, bytes)."""
-    words, outcome, size = bytearray(), b"", 0
+    """Copy the source's output to the sink. Return the source's result and the byte count."""
+    stderr, outcome, size = bytearray(), b"", 0
     await _write(sink, around[0])
-    async for message in spring:
+    async for message in upstream:
         data = message.data if isinstance(message.data, bytes) else str(message.data).encode()
         if data[:1] and data[0] == STDOUT:
             await _write(sink, data[1:])
             size += len(data) - 1
         elif data[:1] and data[0] == STDERR:
-            words = (words + data[1:])[-MOST_WORDS:]
+            stderr = (stderr + data[1:])[-MAX_STDERR:]
         elif data[:1] and data[0] == OUTCOME:
             outcome = data[1:]
             break
     if not outcome:
-        raise Unreachable(f"{action}: the connection ended before the command did")
-    ended = Executed(exit_code(outcome, action), b"", bytes(words))
-    with suppress(ConnectionError):  # the target has ended, and says why
-        await _write(sink, around[1] if not ended.exit_code else b"")
+        raise Unreachable(f"{action}: the connection closed before the command finished")
+    result = Executed(exit_code(outcome, action), b"", bytes(stderr))
+    with suppress(ConnectionError):  # the target has exited; its result has the reason
+        await _write(sink, around[1] if not result.exit_code else b"")
         await close_stdin(sink)
-    return ended, size
+    return result, size
 
 
 async def _write(sink: aiohttp.ClientWebSocketResponse, data: bytes) -> None:
-    """Waits while the other side does not read."""
-    for start in range(0, len(data), PIECE):
-        await sink.send_bytes(bytes((STDIN,)) + data[start : start + PIECE])
+    """Write to the command's stdin, with backpressure."""
+    for start in range(0, len(data), CHUNK):
+        await sink.send_bytes(bytes((STDIN,)) + data[start : start + CHUNK])

@@ -1,8 +1,7 @@
 """Commands inside a container: the ``exec`` subresource over a WebSocket.
 
-Each message starts with a channel number: 0 input, 1 output, 2 errors, 3 the final Status. Protocol v5 can also close
-the input (255 and the channel); with a server that speaks only v4 a command that reads its input to the end cannot be
-served, which is said instead of hanging.
+Each message starts with a channel number: 0 stdin, 1 stdout, 2 stderr, 3 the final Status. Only protocol v5 can close
+stdin (255 followed by the channel). With v4, a command that reads until EOF would hang, so it is rejected.
 """
 
 from __future__ import annotations
@@ -24,15 +23,15 @@ from pgherd.kube.resources import Ref
 
 STDIN, STDOUT, STDERR, OUTCOME = 0, 1, 2, 3
 _CLOSE_STDIN = b"\xff\x00"
-MISSING_RIGHT = "Cure: grant the verbs get and create on pods/exec. The connection is a WebSocket, which needs get"
+MISSING_RIGHT = "To fix: grant the verbs get and create on pods/exec. The connection is a WebSocket, which needs get"
 
 
 @dataclass(frozen=True)
 class Command:
-    """What to run. ``container`` empty: the pod's default one. ``stdin`` is sent whole and then closed.
+    """A command to run. An empty ``container`` selects the pod's default. ``stdin`` is sent in full, then closed.
 
-    ``reads``: it changes nothing, so a user with read-only rights may run it. ``keeps_input``: the input is not closed
-    after ``stdin``, so that the command notices the end of the connection (:func:`attended`).
+    ``reads`` marks a command that changes nothing, so that read-only users may run it. ``keeps_input`` leaves stdin
+    open, so that the command can detect a disconnect (:func:`attended`).
     """
 
     argv: Sequence[str]
@@ -55,7 +54,7 @@ class Command:
 
 @dataclass(frozen=True)
 class Executed:
-    """How it ended. ``exit_code`` 0 is success."""
+    """Exit code and output of a command."""
 
     exit_code: int
     stdout: bytes = field(repr=False)
@@ -63,10 +62,10 @@ class Executed:
 
 
 def attended(command: Command, cleanup: Sequence[str] = ()) -> Command:
-    """The same command, ended if this program ends, times out or loses its connection before.
+    """Wrap a command so that it is killed if this process exits, times out or disconnects.
 
-    Kubernetes itself lets such a command run on. ``cleanup`` then runs in the container, too. Needs Python there, which
-    every image with Patroni has.
+    Kubernetes would leave it running. After the kill, ``cleanup`` runs in the container. The wrapper needs Python,
+    which every image with Patroni has.
     """
     stdin = command.stdin or b""
     program = resources.files("pgherd.kube").joinpath("attended_command.py").read_text()
@@ -75,11 +74,11 @@ def attended(command: Command, cleanup: Sequence[str] = ()) -> Command:
 
 
 async def execute(kube: Kube, pod: Ref[Any], command: Command) -> Executed:
-    """Run a command to its end. A non-zero exit code is a result.
+    """Run a command to completion. A non-zero exit code is returned, not raised.
 
-    Raises :class:`~pgherd.errors.Forbidden` with the missing right, :class:`~pgherd.errors.KubernetesError` when the
-    command could not be started, and
-    :class:`~pgherd.errors.Unreachable` when the connection broke or ``timeout`` seconds passed: it may run on.
+    Raises :class:`~pgherd.errors.Forbidden` if a permission is missing, and :class:`~pgherd.errors.KubernetesError` if
+    the command cannot be started. Raises :class:`~pgherd.errors.Unreachable` after a disconnect or timeout; the command
+    may then still be running.
     """
     action = f"exec {command.argv[0]} in {pod}"
     try:
@@ -105,7 +104,7 @@ async def _feed(socket: aiohttp.ClientWebSocketResponse, command: Command, actio
 
 
 def require_end_of_input(socket: aiohttp.ClientWebSocketResponse, action: str) -> None:
-    """Raises KubernetesError where a command that reads its input to the end would never end."""
+    """Raise KubernetesError if the protocol cannot close stdin."""
     if socket.protocol != "v5.channel.k8s.io":
         raise KubernetesError(
             f"{action}: this API server cannot close the input of a command; it needs Kubernetes 1.30"
@@ -113,12 +112,12 @@ def require_end_of_input(socket: aiohttp.ClientWebSocketResponse, action: str) -
 
 
 async def close_stdin(socket: aiohttp.ClientWebSocketResponse) -> None:
-    """The command reads the end of its input."""
+    """Send EOF to the command."""
     await socket.send_bytes(_CLOSE_STDIN)
 
 
 async def collect(socket: aiohttp.ClientWebSocketResponse, action: str) -> Executed:
-    """All that a command prints, and how it ended."""
+    """Read a command's output and exit code."""
     output: dict[int, bytearray] = {STDOUT: bytearray(), STDERR: bytearray(), OUTCOME: bytearray()}
     async for message in socket:
         data = message.data if isinstance(message.data, bytes) else str(message.data).encode()
@@ -127,7 +126,7 @@ async def collect(socket: aiohttp.ClientWebSocketResponse, action: str) -> Execu
         if data and data[0] == OUTCOME:
             break
     if not output[OUTCOME]:
-        raise Unreachable(f"{action}: the connection ended before the command did")
+        raise Unreachable(f"{action}: the connection closed before the command finished")
     return Executed(exit_code(bytes(output[OUTCOME]), action), bytes(output[STDOUT]), bytes(output[STDERR]))
 
 

@@ -1,9 +1,9 @@
-"""Is this process certainly the leader, right now?
+"""The check that this process is still the leader.
 
-Invariant: a fence holds only until the moment that its last renewal bought, and that moment lies before the one from
-which another candidate may take the Lease. So an effect whose check passed starts while nobody else can lead. Both
-moments are reckoned by each process on its own monotonic clock, from before the renewal was sent: clocks of different
-machines are never compared.
+Invariant: the fence holds only until the deadline of the last renewal, which is earlier than any other candidate may
+take the Lease. An action that passes the check therefore starts while there is no other leader. The deadline counts
+from before the renewal was sent. Each process uses its own monotonic clock; clocks of different machines are never
+compared.
 """
 
 from __future__ import annotations
@@ -14,26 +14,26 @@ from pgherd.errors import Fenced
 
 
 class Fence:
-    """Closed at first. Whoever holds the Lease opens it for a while, again and again."""
+    """Starts closed. Each renewal of the Lease opens it until a new deadline."""
 
     def __init__(self) -> None:
         self._until = float("-inf")
-        self._closed_for_good = False
+        self._closed = False
 
     @property
     def holds(self) -> bool:
-        """Effects are allowed now."""
-        return not self._closed_for_good and asyncio.get_running_loop().time() < self._until
+        """True if this process may act now."""
+        return not self._closed and asyncio.get_running_loop().time() < self._until
 
     def check(self) -> None:
-        """Raise :class:`~pgherd.errors.Fenced` unless effects are allowed now."""
+        """Raise :class:`~pgherd.errors.Fenced` unless this process may act now."""
         if not self.holds:
-            raise Fenced("this process is not, or not certainly, the leader any more; nothing was written")
+            raise Fenced("this process may no longer be the leader; nothing was written")
 
-    def open_until(self, moment: float) -> None:
-        """Allow effects until that moment of the loop's clock."""
-        self._until = moment
+    def open_until(self, deadline: float) -> None:
+        """Allow actions until ``deadline`` on the event loop's clock."""
+        self._until = deadline
 
     def close(self) -> None:
-        """Forbid all effects from now on, for good."""
-        self._closed_for_good = True
+        """Close the fence permanently."""
+        self._closed = True

@@ -1,7 +1,7 @@
-"""For whom a call is made, when it is not for ourselves: a person of the console.
+"""Requests on behalf of a console user.
 
-Either with the person's own token, or as a fixed user that we may impersonate. The API server decides in both cases
-what is allowed, and writes the person's login into its audit log.
+A request either carries the user's own token or impersonates a fixed user. In both cases the API server authorizes it
+and records the user's login in the audit log.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ from pgherd.facts.secret import Secret
 from pgherd.kube.call import Call
 
 READABLE = "@+:/ "
-"""Of a login, what a header may hold and people want to read in the audit log, where it is written as it comes."""
+"""Characters of a login that are not percent-encoded, because the audit log shows the header verbatim."""
 READING = ("GET", "HEAD")
 REVIEWS = ("/apis/authorization.k8s.io/", "/apis/authentication.k8s.io/")
-"""Questions about rights are asked by POST, and change nothing."""
+"""Access reviews use POST but change nothing."""
 
 
 @dataclass(frozen=True)
 class Identity:
     """``token`` replaces our own. ``user`` and ``groups`` are impersonated, with ``login`` for the audit log.
 
-    ``writes`` false: nothing is changed for this person, whatever the API server would allow.
+    If ``writes`` is false, writes are rejected even if the API server would allow them.
     """
 
     token: Secret | None = field(default=None, repr=False)
@@ -35,7 +35,7 @@ class Identity:
     writes: bool = True
 
     def headers(self, authorization: str) -> Iterator[tuple[str, str]]:
-        """``authorization`` is our own, which impersonation needs."""
+        """Yield the authentication headers. ``authorization`` is our own header, which impersonation needs."""
         if self.token is not None:
             yield "Authorization", f"Bearer {self.token.reveal()}"
         elif authorization:
@@ -46,7 +46,7 @@ class Identity:
             yield "Impersonate-Extra-login", quote(self.login, safe=READABLE)
 
     def check(self, call: Call) -> None:
-        """Raises ReadOnly for a write by a person who may only look."""
+        """Raise ReadOnly if a read-only user attempts a write."""
         harmless = call.method in READING or call.parameters.get("dryRun") == "All" or call.path.startswith(REVIEWS)
         if not self.writes and not harmless:
             raise ReadOnly(f"{call.action}: this console is read-only", code=403)

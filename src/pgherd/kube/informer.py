@@ -1,26 +1,26 @@
-"""One kind in one scope, followed for ever: list once, then watch.
+"""Informer for one kind in one scope: list once, then watch.
 
-Invariant: the store converges to the server's state whatever the server, the network or a proxy does, and until it
-does, it only shows states that were true. How each failure is met:
+Invariant: the store converges to the server's state whatever the server, the network or a proxy does. Until then it
+shows only states that once existed. Failures are handled as follows:
 
 =====================================  ==============================================================================
 stream ends, is cut, or refused        watch again from the last version seen, after a backoff unless it was orderly
-410, "too large resource version"      list; objects that are not listed any more are the deletions nobody told us of
-error inside the stream                backoff, watch again; after three without progress list
+410, "too large resource version"      list; objects that are no longer listed were deleted in the meantime
+error inside the stream                backoff, watch again; after three errors without progress, list
 nothing at all for ``idle`` seconds    the stream may be dead (most servers send bookmarks every minute): watch again
 a version that runs backwards          another history (etcd was restored): list
 no answer, then answers again          one small list tells whether the history is still ours
-a list older than what we have seen    from a lagging server: ask again; after three times it is a younger history, and
-                                       what it says replaces everything
+a list older than what we have seen    from a lagging server: ask again; after three times assume a restored etcd, and
+                                       replace the store's content with the list
 429, 5xx                               backoff, at least ``Retry-After``
-an object that cannot be decoded       logged and left out; the others go on
+an object that cannot be decoded       logged and skipped; other objects are not affected
 every hour                             list, in case all of the above missed something
-403 or 404, three times in a row       the kind cannot be followed: :attr:`Informer.refusal` says why, nobody waits for
-                                       it any longer, and it is tried again, soon at first, then every minute
+403 or 404, three times in a row       the kind cannot be watched: :attr:`Informer.refusal` says why, and it counts as
+                                       synced; retried soon at first, then every minute
 =====================================  ==============================================================================
 
-An ordinary disconnect never starts from nothing, and a list is never taken for complete before its last page. A server
-that has just started refuses what it allows a moment later: hence three times.
+An ordinary disconnect never clears the store, and a list counts as complete only after its last page. Three attempts
+are needed because a server that has just started briefly refuses valid requests.
 """
 
 from __future__ import annotations
@@ -49,29 +49,29 @@ logger = logging.getLogger(__name__)
 
 V = TypeVar("V", bound=View)
 
-PATIENCE = 3
+ATTEMPTS = 3
 
 
 @dataclass(frozen=True)
 class Refusal:
-    """Why a kind is not followed. ``listable``: its objects may be listed and only the watch is refused."""
+    """Reason why a kind is not watched. ``listable`` is true if only the watch is refused."""
 
     error: KubernetesError
     listable: bool = False
 
     @property
     def missing(self) -> bool:
-        """The server does not know the kind."""
+        """True if the server does not know the kind."""
         return isinstance(self.error, NotFound)
 
 
 @dataclass(frozen=True)
 class Timing:
-    """All in seconds; jitter spreads what many informers would do at once.
+    """Informer timings in seconds. Jitter keeps informers from acting all at once.
 
-    ``heartbeats``: after news that matter to nobody the next reading waits for a multiple of this. Patroni tells of
-    itself every few seconds, and to wake up for each single event costs more than to read it. All informers wait for
-    the same moment, so the process wakes up once for all of them.
+    After insignificant events, reading pauses until the next multiple of ``heartbeats``. Patroni writes heartbeats
+    every few seconds, and waking up for an event costs more than decoding it. All informers resume at the same time, so
+    the process wakes up once for all of them.
     """
 
     watch: float = 290.0
@@ -84,19 +84,23 @@ class Timing:
     jitter: float = 0.1
 
     def spread(self, seconds: float) -> float:
-        """``seconds`` with the jitter, never more than asked for."""
+        """Return ``seconds``, reduced by a random jitter."""
         return seconds * (1 - self.jitter * random.random())
 
     def until_reading(self, now: float) -> float:
-        """Seconds from ``now`` to the moment at which all informers read on."""
+        """Return the seconds from ``now`` until all informers resume reading."""
         return self.heartbeats - now % self.heartbeats
 
 
 class Informer(Generic[V]):
-    """Keeps ``store`` true for one selection. ``synced`` is set after the first list, or when the server refuses it for
-    good: then ``refusal`` is set, and what the store holds is not to be believed. When that ends, ``on_change`` gets a
-    change without any object. ``consequence`` is what a refusal means, for the log; ``tells`` is false while another
-    part logs refusals. ``heard`` is the loop time of the last sign of life; ``lists`` and ``watches`` count calls."""
+    """Keeps ``store`` up to date for one selection.
+
+    ``synced`` is set after the first list or a persistent refusal. While ``refusal`` is set, the store is unreliable.
+    When the refusal ends, ``on_change`` receives a change without an object. ``consequence`` describes the effect of a
+    refusal in the log; ``logs_refusals`` is false while they are logged elsewhere.
+
+    ``heard`` is the loop time of the last response. ``lists`` and ``watches`` count requests.
+    """
 
     def __init__(
         self,
@@ -110,8 +114,8 @@ class Informer(Generic[V]):
         self.selection = selection
         self.synced = asyncio.Event()
         self.refusal: Refusal | None = None
-        self.consequence = "each look at a cluster asks for its objects, and changes of them are seen late"
-        self.tells = True
+        self.consequence = "these objects are fetched for every reconcile, and changes are noticed late"
+        self.logs_refusals = True
         self.heard = float("-inf")
         self.lists = 0
         self.watches = 0
@@ -120,7 +124,7 @@ class Informer(Generic[V]):
         self._timing = timing
         self._version = 0
         self._older_lists = 0
-        self._doubt = False
+        self._suspects_rewind = False
         self._failures = 0
         self._stuck = 0
         self._refused = 0
@@ -128,29 +132,29 @@ class Informer(Generic[V]):
         self._decoder = views.decoders(store.resource.view).event
 
     def follows(self, view: View) -> bool:
-        """Whether events tell of this object."""
+        """True if the watch covers this object."""
         namespace, label = self.selection.namespace, self.selection.labels
         return namespace in ("", view.metadata.namespace) and (not label or label in view.metadata.labels)
 
     def absorb(self, view: V) -> None:
-        """Take an object as the server answered with it, before its event arrives.
+        """Store the response to a write before its watch event arrives.
 
-        What the watch is past is not taken: an object that was deleted since would come back. A status of our own
-        wakes nobody.
+        A version that the watch has already passed is ignored, because it could resurrect a deleted object. Our own
+        status updates trigger no reconcile.
         """
         if self.refusal is None and view.metadata.version > self._version:
             change = self.store.put(view)
             if change is not None and not is_only_status(change.old, change.new):
-                self._tell(change)
+                self._notify(change)
 
     def forget(self, key: Key, uid: str) -> None:
-        """Drop the object with this uid, whose deletion the server has answered, before its event arrives."""
+        """Drop the object with this UID after a confirmed deletion, before its watch event arrives."""
         stored = self.store.get(*key)
         if self.refusal is None and stored is not None and stored.metadata.uid == uid:
-            self._tell(self.store.drop(key, stored.metadata.version))
+            self._notify(self.store.drop(key, stored.metadata.version))
 
     async def run(self) -> NoReturn:
-        """List and watch until cancelled; no failure ends it."""
+        """List and watch until cancelled, retrying after any failure."""
         while True:
             listable = False
             try:
@@ -168,43 +172,43 @@ class Informer(Generic[V]):
                 await self._back_off(error)
 
     async def _list(self) -> None:
-        """Take a whole list.
+        """Load a complete list into the store.
 
-        What is listed at a version is the newest up to it. So an object known in a version that is older than the
-        list's and newer than its item's belongs to a history that is no more; this shows even when the server has
-        overtaken in the meantime what it had forgotten. While that is in doubt, equal versions prove nothing either.
+        A list has the newest version of each object up to the list's own version. A cached object that is newer than
+        its list item but older than the list therefore comes from a lost history. This detects an etcd restore even
+        after the server's version has caught up. While a restore is suspected, equal versions are not trusted either.
         """
         self.lists += 1
-        pages = self._kube.pages(self.store.resource, self.selection, PAGE if self._failures < PATIENCE else 0)
+        pages = self._kube.pages(self.store.resource, self.selection, PAGE if self._failures < ATTEMPTS else 0)
         listed: set[Key] = set()
-        version, younger = 0, False
+        version, rewound = 0, False
         async for page in pages:
             if not version:
                 version = int(page.metadata.resource_version or 0)
-                younger = self._is_younger(version)
+                rewound = self._is_rewound(version)
             self.alive()
             for view in page.items:
                 listed.add(view.key)
                 stored = self.store.version(view.key)
-                another = younger or (stored <= version and (self._doubt or view.metadata.version < stored))
-                self._tell(self.store.put(view, initial=not self.synced.is_set(), younger=another))
+                another = rewound or (stored <= version and (self._suspects_rewind or view.metadata.version < stored))
+                self._notify(self.store.put(view, initial=not self.synced.is_set(), rewound=another))
         for key in self.store.keys(self.selection.namespace) - listed:
-            self._tell(self.store.drop(key, version, younger=younger))
+            self._notify(self.store.drop(key, version, rewound=rewound))
         self._version = version
-        self._doubt = False
+        self._suspects_rewind = False
 
-    def _is_younger(self, version: int) -> bool:
-        """A list from before what we have seen: another try at first, another history when it stays so."""
+    def _is_rewound(self, version: int) -> bool:
+        """True if the server's history was rewound. The first outdated lists raise Gone and are retried."""
         if version >= self._version:
             self._older_lists = 0
             return False
         self._older_lists += 1
-        self._doubt = True
-        if self._older_lists < PATIENCE:
+        self._suspects_rewind = True
+        if self._older_lists < ATTEMPTS:
             raise Gone(f"list {self.store.resource}: version {version} is older than {self._version}", code=410)
         logger.warning(
-            "%s: the server's history is younger than what was seen (%d after %d), as after a restored etcd; "
-            "taking the listed objects for the truth",
+            "%s: the server's resource version went backwards (%d after %d), as after an etcd restore; "
+            "replacing the cache with the listed objects",
             self.store.resource,
             version,
             self._version,
@@ -213,7 +217,7 @@ class Informer(Generic[V]):
         return True
 
     async def _follow(self, until: float) -> None:
-        """Watch, again and again, until a list is needed."""
+        """Watch and reconnect until a new list is needed."""
         lost = False
         while self._now() < until:
             started, version = self._now(), self._version
@@ -237,22 +241,22 @@ class Informer(Generic[V]):
                 lost = isinstance(error, Unreachable)
                 self._stuck = 0 if lost or self._version != version else self._stuck + 1
                 await self._back_off(error)
-                if self._stuck >= PATIENCE:
+                if self._stuck >= ATTEMPTS:
                     self._stuck = 0
                     return
 
     async def _require_same_history(self) -> None:
-        """After silence the server may be another one: compare its version with ours, by one small list."""
+        """Raise Gone if the server's version went backwards during an outage. Costs one list of one item."""
         async for page in self._kube.pages(self.store.resource, self.selection, limit=1):
             self.alive()
             now = int(page.metadata.resource_version or 0)
             if now < self._version:
-                self._doubt = True
+                self._suspects_rewind = True
                 raise Gone(f"watch {self.store.resource}: the server is at {now}, we were at {self._version}", code=410)
             return
 
     async def _watch(self, lasting: float) -> bool:
-        """Until the stream ends; False when it only fell silent, which is usual where a server sends no bookmarks."""
+        """Read events until the stream ends. Return False on an idle timeout, which is normal without bookmarks."""
         self.watches += 1
         since, idle = str(self._version), self._timing.idle
         async with self._kube.watch(self.store.resource, self.selection, since, lasting, idle) as response:
@@ -262,7 +266,7 @@ class Informer(Generic[V]):
                 try:
                     chunk = await response.content.readany()
                 except TimeoutError:
-                    logger.debug("%s: nothing new for %g s; watching anew", self.store.resource, idle)
+                    logger.debug("%s: no events for %g s; restarting the watch", self.store.resource, idle)
                     return False
                 if not chunk:
                     return True
@@ -273,10 +277,10 @@ class Informer(Generic[V]):
                     if line:
                         self._event(line)
                 if lines and changes == self._changes:
-                    await self._let_gather(response)
+                    await self._pause_reading(response)
 
-    async def _let_gather(self, response: aiohttp.ClientResponse) -> None:
-        """Leave what arrives to the kernel for a moment, to read it at once."""
+    async def _pause_reading(self, response: aiohttp.ClientResponse) -> None:
+        """Pause reading briefly, so that the kernel buffers events and they are read in one batch."""
         transport = response.connection.transport if response.connection else None
         if transport is None:
             return
@@ -290,19 +294,19 @@ class Informer(Generic[V]):
         try:
             event = self._decoder.decode(line)
         except msgspec.ValidationError as error:
-            self._odd_event(line, error)
+            self._unusual_event(line, error)
             return
         if event.type == "ERROR":
-            self._odd_event(line, None)
+            self._unusual_event(line, None)
             return
         metadata = event.object.metadata
         self._advance(metadata.version)
         if event.type == "DELETED":
-            self._tell(self.store.drop(event.object.key, metadata.version))
+            self._notify(self.store.drop(event.object.key, metadata.version))
         elif event.type != "BOOKMARK":
-            self._tell(self.store.put(event.object))
+            self._notify(self.store.put(event.object))
 
-    def _odd_event(self, line: bytes, error: msgspec.ValidationError | None) -> None:
+    def _unusual_event(self, line: bytes, error: msgspec.ValidationError | None) -> None:
         """An error, a bookmark that does not look like its kind, or an object that does not fit its view."""
         event = views.raw_event.decode(line)
         if event.type == "ERROR":
@@ -310,37 +314,37 @@ class Informer(Generic[V]):
         metadata = decoding.decode(views.AnyObject, event.object).metadata
         self._advance(metadata.version)
         if event.type == "DELETED":
-            self._tell(self.store.drop(Key(metadata.namespace, metadata.name), metadata.version))
+            self._notify(self.store.drop(Key(metadata.namespace, metadata.name), metadata.version))
         elif event.type != "BOOKMARK":
-            self._tell_odd(event.object, error)
+            self._store_unusual(event.object, error)
 
-    def _tell_odd(self, raw: msgspec.Raw, error: msgspec.ValidationError | None) -> None:
+    def _store_unusual(self, raw: msgspec.Raw, error: msgspec.ValidationError | None) -> None:
         try:
-            self._tell(self.store.put(decoding.decode(self.store.resource.view, raw)))
+            self._notify(self.store.put(decoding.decode(self.store.resource.view, raw)))
         except msgspec.ValidationError:
             metadata = decoding.decode(views.AnyObject, raw).metadata
             name = f"{metadata.namespace}/{metadata.name}"
-            logger.error("watch %s: %s is left out, because it cannot be read: %s", self.store.resource, name, error)
+            logger.error("watch %s: skipping %s, which cannot be read: %s", self.store.resource, name, error)
 
     def _advance(self, version: int) -> None:
         if version < self._version:
-            self._doubt = True
+            self._suspects_rewind = True
             raise Gone(f"watch {self.store.resource}: version {version} follows {self._version}", code=410)
         self._version = version
 
-    def _tell(self, change: Change | None) -> None:
+    def _notify(self, change: Change | None) -> None:
         if change is not None:
             self._changes += 1
             self._on_change(change)
 
     async def _refuse(self, refusal: Refusal) -> None:
-        """One that stays keeps nobody waiting. An expired login (401) is none."""
+        """Record a persistent refusal, so that it does not block startup. Expired credentials (401) do not count."""
         self._refused += 1
-        if self._refused < PATIENCE or refusal.error.code == 401:
+        if self._refused < ATTEMPTS or refusal.error.code == 401:
             await self._back_off(refusal.error)
             return
         self.alive()
-        if self.refusal is None and self.tells:
+        if self.refusal is None and self.logs_refusals:
             logger.warning("%s; %s", refusal.error, self.consequence)
         self.refusal = refusal
         self.synced.set()
@@ -350,7 +354,7 @@ class Informer(Generic[V]):
         self._refused = 0
         if self.refusal is not None:
             self.refusal = None
-            logger.info("%s: followed from now on", self.store.resource)
+            logger.info("%s: now watching", self.store.resource)
             self._on_change(Change(self.store.resource, None, None, (), initial=True))
 
     async def _back_off(self, reason: object) -> None:
@@ -358,14 +362,14 @@ class Informer(Generic[V]):
         backoff = min(self._timing.first_backoff * 2 ** min(self._failures, 16), self._timing.longest_backoff)
         self._failures += 1
         seconds = max(requested, self._timing.spread(backoff))
-        level = logging.WARNING if self._failures >= PATIENCE else logging.INFO
+        level = logging.WARNING if self._failures >= ATTEMPTS else logging.INFO
         if isinstance(reason, Forbidden):
-            level = logging.DEBUG  # one that stays is logged once
-        logger.log(level, "%s: %s; again in %.1f s", self.store.resource, reason, seconds)
+            level = logging.DEBUG  # a persistent refusal is logged once
+        logger.log(level, "%s: %s; retrying in %.1f s", self.store.resource, reason, seconds)
         await asyncio.sleep(seconds)
 
     def alive(self) -> None:
-        """The server answered just now."""
+        """Record that the server has just responded."""
         self.heard = self._now()
 
     @staticmethod

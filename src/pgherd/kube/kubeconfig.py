@@ -1,9 +1,8 @@
-"""Which kubeconfig counts, and reading one that needs no more than reading.
+"""Kubeconfig lookup, and a fast parser for simple contexts.
 
-Invariant: there is one judge of credentials, the official client (:mod:`pgherd.kube.credentials`). Importing it takes
-longer than a command that reads. So a context whose every word is known here (an address, an authority, a certificate,
-a token) is used as it stands. Everything else, faults included, is :data:`None` here and the official client's: exec
-plugins, OIDC, proxies, merged files, service accounts of pods.
+Importing the official client (:mod:`pgherd.kube.credentials`) takes longer than running a read-only command. A context
+with only a server, CA, client certificate or token is therefore parsed here. Everything else is left to the official
+client: exec plugins, OIDC, proxies, merged files, service accounts and invalid files.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ _PROXIES = {"http_proxy", "https_proxy", "all_proxy"}
 
 @dataclass(frozen=True)
 class Access:
-    """Where the server is and who we are. ``authorization`` is the header's value, empty when a certificate tells."""
+    """Server address and credentials. ``authorization`` is the header value, empty if there is no token."""
 
     server: str
     namespace: str
@@ -38,9 +37,9 @@ class Access:
 
 
 def kubeconfig_path(given: str | Path | None) -> str | None:
-    """The file that counts: the given one, ``$KUBECONFIG`` (maybe several), ``~/.kube/config``; None without any.
+    """Return the given path, ``$KUBECONFIG`` (possibly a list) or ``~/.kube/config``; None if there is none.
 
-    Raises :class:`PgherdError` when one is named that does not exist.
+    Raises :class:`PgherdError` if an explicitly named file does not exist.
     """
     if given is not None and not Path(given).expanduser().is_file():
         raise PgherdError(f"kubeconfig {given}: no such file")
@@ -56,7 +55,7 @@ def kubeconfig_path(given: str | Path | None) -> str | None:
 
 
 def plain_access(given: str | Path | None, context: str | None) -> Access | None:
-    """What the chosen context says, or None when the official client has to read it."""
+    """Parse the selected context. Return None if it needs the official client."""
     path = kubeconfig_path(given)
     if path is None or os.pathsep in path or _PROXIES & {name.lower() for name, value in os.environ.items() if value}:
         return None
@@ -71,24 +70,24 @@ def plain_access(given: str | Path | None, context: str | None) -> Access | None
 
 
 def _entry(content: Any, kind: str, name: str, known: set[str]) -> Mapping[str, Any]:
-    """The entry of that name. LookupError when there is none, or when it says anything that is not known here."""
+    """Return the named entry. Raises LookupError if it is missing or has keys outside ``known``."""
     entry: Mapping[str, Any] = [item[kind] for item in content[f"{kind}s"] if item["name"] == name][0]  # noqa: RUF015
-    if {word for word, value in entry.items() if value} - known:
+    if {key for key, value in entry.items() if value} - known:
         raise LookupError(kind)
     return entry
 
 
-def _access(folder: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Access:
+def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Access:
     server = cluster["server"].rstrip("/")
-    token = user.get("token") or ((folder / user["tokenFile"]).read_text() if "tokenFile" in user else "")
+    token = user.get("token") or ((directory / user["tokenFile"]).read_text() if "tokenFile" in user else "")
     authorization = f"Bearer {token.strip()}" if token else ""
     if not server.startswith("https://"):
         return Access(server, namespace, authorization)
-    authority = _content(folder, cluster, "certificate-authority")
+    authority = _content(directory, cluster, "certificate-authority")
     tls = ssl.create_default_context(cadata=authority.decode() if authority else None)
     # Certificates of many distributions lack the key identifiers that Python 3.13 demands; client-go never did.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    certificate, key = _content(folder, user, "client-certificate"), _content(folder, user, "client-key")
+    certificate, key = _content(directory, user, "client-certificate"), _content(directory, user, "client-key")
     if certificate:
         with tempfile.NamedTemporaryFile() as file:  # only its owner may read it
             file.write(certificate + b"\n" + key)
@@ -97,7 +96,7 @@ def _access(folder: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], n
     return Access(server, namespace, authorization, tls)
 
 
-def _content(folder: Path, entry: Mapping[str, Any], name: str) -> bytes:
+def _content(directory: Path, entry: Mapping[str, Any], name: str) -> bytes:
     if data := entry.get(f"{name}-data"):
         return base64.b64decode(data)
-    return (folder / entry[name]).read_bytes() if name in entry else b""
+    return (directory / entry[name]).read_bytes() if name in entry else b""

@@ -1,7 +1,7 @@
-"""Where it is written down who leads: one object with the holder, the duration and the last renewal.
+"""The leader record: one object with the holder, the duration and the last renewal.
 
-Usually a Lease. The role of the reference has no right to Leases (spec deployment 2.4), so there the same record stands
-in an annotation of a ConfigMap or of Endpoints, as client-go had it before there were Leases.
+It is usually a Lease. The Zalando operator's role does not cover Leases (spec deployment 2.4). With that role, the
+record is an annotation on a ConfigMap or Endpoints object, as in client-go before Leases existed.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES, Ref, Resource
 
 LEADER = "control-plane.alpha.kubernetes.io/leader"
 ADDRESS = "pgherd.io/api"
-"""Annotation with the URL at which the holder answers questions of people and programs."""
+"""Annotation with the URL of the holder's HTTP API."""
 KINDS: tuple[Resource[Any], ...] = (LEASES, CONFIG_MAPS, ENDPOINTS)
-"""In the order in which they are tried."""
+"""Kinds that can hold the record, in order of preference."""
 
 
 @dataclass(frozen=True)
 class Lock:
-    """One such object. All calls are urgent: they do not wait for the request budget."""
+    """An object that holds the leader record. Reads and writes of the record bypass the rate limit."""
 
     kube: Kube
     ref: Ref[Any]
@@ -35,11 +35,11 @@ class Lock:
         return str(self.ref)
 
     async def read(self) -> Lease:
-        """Raises NotFound when there is none."""
+        """Read the record. Raises NotFound."""
         return _lease(await self.kube.get(self.ref, urgent=True))
 
     async def is_readable(self) -> bool:
-        """Whether the server lets us look for it."""
+        """True if we have permission to get the object."""
         try:
             await self.kube.find(self.ref)
         except Forbidden:
@@ -47,7 +47,7 @@ class Lock:
         return True
 
     async def create(self, spec: Mapping[str, Any], address: str = "") -> Lease:
-        """Raises AlreadyExists when another candidate was faster."""
+        """Create the record. Raises AlreadyExists if another candidate was faster."""
         resource = self.ref.resource
         body = self._body(spec, address)
         metadata = {"namespace": self.ref.namespace, "name": self.ref.name, **body.pop("metadata", {})}
@@ -55,7 +55,7 @@ class Lock:
         return _lease(await self.kube.create(resource, manifest, urgent=True))
 
     async def write(self, spec: Mapping[str, Any], version: str, address: str = "") -> Lease:
-        """Raises Conflict when the object has another version."""
+        """Update the record. Raises Conflict if the object is no longer at ``version``."""
         return _lease(await self.kube.patch(self.ref, self._body(spec, address), version=version, urgent=True))
 
     def _body(self, spec: Mapping[str, Any], address: str) -> dict[str, Any]:

@@ -1,10 +1,9 @@
-"""The asyncio half of the official client, and of it only what is asked for.
+"""Minimal imports from the official asyncio client.
 
-The client's two packages import all of their parts when they are entered: the synchronous half with requests and
-oauthlib, and ``dynamic``, which takes ``kubernetes-validate`` too where it is installed, and with it a grammar that is
-parsed anew in each process (0.6 s). pgherd wants three modules, whenever a command speaks to an API server. So the
-packages are entered without running their ``__init__``. It runs as soon as somebody asks a package for anything: to
-others in this process they are as usual.
+The client's two packages import all their submodules: the synchronous client with requests and oauthlib, and
+``dynamic``. That one loads ``kubernetes-validate`` if it is installed, which parses a grammar in every process (0.6 s).
+pgherd needs only three modules, so the packages are registered without running their ``__init__``. It runs on the first
+attribute access, so other code in the process sees normal packages.
 """
 
 from __future__ import annotations

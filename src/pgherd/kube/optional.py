@@ -1,7 +1,7 @@
-"""Kinds of other operators: whether they are installed, and following them from then on.
+"""Optional kinds, which are watched once their CRD is installed.
 
-Whoever may list a kind that nobody has installed yet would be told that it does not exist, and whoever may not list it
-that it is forbidden. So the definition is asked for first: only a kind that exists can be missed.
+Listing a kind that is not installed returns 404 or 403, depending on permissions. The CRD is checked first, so that
+missing permissions are reported only for kinds that exist.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from pgherd.kube.client import Kube
 from pgherd.kube.informer import Informer, Refusal
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, OPTIONAL, Resource
 
-LOOK_AGAIN = 60.0
-"""Seconds until a definition that does not exist is asked for again."""
+RECHECK = 60.0
+"""Seconds between checks for a missing CRD."""
 RETRY = 1.0
-"""Seconds after no answer."""
+"""Seconds before retrying a failed request."""
 
 logger = logging.getLogger(__name__)
 
 
 async def installed(kube: Kube) -> tuple[Resource[Any], ...]:
-    """Those of the optional kinds whose definition exists; none where definitions may not be read."""
+    """Return the optional kinds whose CRD exists and may be read."""
     resources = []
     for resource in OPTIONAL:
         with suppress(Forbidden):
@@ -35,19 +35,19 @@ async def installed(kube: Kube) -> tuple[Resource[Any], ...]:
     return tuple(resources)
 
 
-async def follow(kube: Kube, informer: Informer[Any], pause: float = LOOK_AGAIN) -> NoReturn:
-    """Run the informer; one of an optional kind once that is installed. Until then nobody waits for it."""
+async def follow(kube: Kube, informer: Informer[Any], pause: float = RECHECK) -> NoReturn:
+    """Run the informer. For an optional kind, wait for its CRD first; until then it counts as synced."""
     resource = informer.store.resource
     if resource in OPTIONAL:
-        informer.consequence = "a cluster that needs such objects says so"
+        informer.consequence = "clusters that need these objects report it in their status"
     while resource in OPTIONAL:
         try:
             if await _is_installed(kube, resource):
                 break
         except Forbidden:
-            break  # it may be there, and may be followed
+            break  # the kind may still exist and be watchable
         except PgherdError as error:
-            logger.info("%s; again in %g s", error, RETRY)
+            logger.info("%s; retrying in %g s", error, RETRY)
             await asyncio.sleep(RETRY)
             continue
         informer.refusal = Refusal(NotFound(f"{resource} is not installed", code=404))
@@ -57,24 +57,24 @@ async def follow(kube: Kube, informer: Informer[Any], pause: float = LOOK_AGAIN)
     await informer.run()
 
 
-async def tell_refusals(informers: Sequence[Informer[Any]], pause: float) -> None:
-    """Log all kinds that may not be followed in one line, instead of one line for each.
+async def log_refusals(informers: Sequence[Informer[Any]], pause: float) -> None:
+    """Log all forbidden kinds in a single line.
 
-    ``pause``: seconds after the lists until refused watches are known as well.
+    ``pause`` is the number of seconds to wait after the lists, until refused watches are known too.
     """
     for informer in informers:
-        informer.tells = False
+        informer.logs_refusals = False
     for informer in informers:
         await informer.synced.wait()
     await asyncio.sleep(pause)
     if missing := missing_rights(informers):
         logger.warning("the operator may not list and watch some kinds. %s", missing)
     for informer in informers:
-        informer.tells = True
+        informer.logs_refusals = True
 
 
 def missing_rights(informers: Sequence[Informer[Any]]) -> str:
-    """The kinds that the server refuses, grouped by what that means; '' if there are none."""
+    """Describe the forbidden kinds, grouped by consequence. Return '' if there are none."""
     kinds: dict[str, dict[str, None]] = {}
     for informer in informers:
         if informer.refusal is not None and not informer.refusal.missing:

@@ -1,4 +1,4 @@
-"""A reader for commands that read and end: small where that is enough, else the whole client."""
+"""A lightweight connection for read-only commands, with the full client as a fallback."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pgherd.kube.reader import Reader
 
 
 class PlainConnection:
-    """Calls that read, each on a connection of its own."""
+    """Sends GET requests, each on its own connection."""
 
     def __init__(self, access: Access) -> None:
         self._access = access
@@ -29,8 +29,8 @@ class PlainConnection:
         return self._access.server
 
     async def fetch(self, call: Call) -> bytes:
-        """The whole body of the answer. Raises what :meth:`pgherd.kube.connection.Connection.fetch` raises."""
-        assert call.method == "GET", "what writes takes the pool"
+        """Return the response body. Raises like :meth:`pgherd.kube.connection.Connection.fetch`."""
+        assert call.method == "GET", "writes need the connection pool"
         headers = {"Accept": "application/json", "User-Agent": f"pgherd/{__version__}"}
         if self._access.authorization:
             headers["Authorization"] = self._access.authorization
@@ -48,7 +48,7 @@ class PlainConnection:
 
 @asynccontextmanager
 async def reader(kubeconfig: str | Path | None, context: str | None) -> AsyncIterator[tuple[Reader, str]]:
-    """A reader and the default namespace, for the length of a command. Raises :class:`~pgherd.errors.PgherdError`."""
+    """Yield a reader and the default namespace. Raises :class:`~pgherd.errors.PgherdError`."""
     access = plain_access(kubeconfig, context)
     if access is not None:
         yield Reader(PlainConnection(access)), access.namespace

@@ -1,8 +1,8 @@
 """A TCP connection to a port of a pod, through the API server: the ``portforward`` subresource over a WebSocket.
 
-Each message starts with a channel number: 0 is data, 1 an error of the node. The first message of each channel names
-the port (two bytes, little-endian) and carries nothing else. Neither side can close one direction alone, so the end of
-one direction ends the connection, as ``kubectl port-forward`` does it for clients of PostgreSQL.
+Each message starts with a channel number: 0 for data, 1 for an error from the node. The first message on each channel
+contains only the port (two bytes, little-endian). The protocol has no half-close, so EOF in either direction closes the
+connection, as with ``kubectl port-forward`` for PostgreSQL clients.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ BLOCK = 65536
 async def forward(
     kube: Kube, pod: Ref[Any], port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    """Carry one connection until either side ends it.
+    """Forward one connection until either side closes it.
 
-    Raises :class:`~pgherd.errors.Unreachable` with the node's words when nobody listens there.
+    Raises :class:`~pgherd.errors.Unreachable` with the node's message if nothing listens on the port.
     """
     async with kube.connection.socket(f"{pod.path}/portforward", [("ports", str(port))]) as socket:
         directions = {

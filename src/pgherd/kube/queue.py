@@ -1,14 +1,14 @@
-"""Which cluster is worked on next.
+"""The work queue, which decides which cluster is reconciled next.
 
 Invariants:
 
-* one worker per key: a key that is being worked on is not handed out again; what is added meanwhile runs once more;
-* nothing is lost: every :meth:`Queue.add` is followed by a :meth:`Queue.get` of that key that starts after it;
-* nothing is doubled: a key waits at most once, however often it was added;
-* a change comes before a resync, yet a waiting resync is passed over by at most :data:`PATIENCE` changes in a row;
-* a key that is taken has no timer left: whoever works on it decides anew when to come back.
+* A key has at most one worker. If it is added while being processed, it runs once more afterwards.
+* Every :meth:`Queue.add` is followed by a later :meth:`Queue.get` of that key.
+* A key is queued at most once, however often it is added.
+* Changes come before resyncs, but at most :data:`MAX_OVERTAKES` changes in a row overtake a waiting resync.
+* Taking a key cancels its timer. The worker schedules the next run.
 
-The time is the loop's, so an hour of backoff costs a test nothing.
+Timers use the event loop's clock, so tests can skip an hour of backoff.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ K = TypeVar("K", bound=Hashable)
 
 FIRST_BACKOFF = 0.005
 LONGEST_BACKOFF = 960.0
-PATIENCE = 8
-LONG = 5.0
-"""Seconds after which whoever works on a key makes room for another one."""
+MAX_OVERTAKES = 8
+SLOT_SECONDS = 5.0
+"""Seconds after which a worker releases its concurrency slot."""
 
 
 class Priority(IntEnum):
@@ -46,7 +46,7 @@ class Priority(IntEnum):
 
 @dataclass(frozen=True)
 class Waiting(Generic[K]):
-    """A key that waits for a worker, for so many seconds."""
+    """A queued key and the seconds that it has waited for a worker."""
 
     key: K
     priority: Priority
@@ -54,7 +54,7 @@ class Waiting(Generic[K]):
 
 
 class Queue(Generic[K]):
-    """``draw`` gives numbers in [0, 1) for the jitter."""
+    """Priority queue of keys, with timers and backoff. ``draw`` returns numbers in [0, 1) for the jitter."""
 
     def __init__(self, draw: Callable[[], float] = random.random) -> None:
         self._draw = draw
@@ -72,42 +72,42 @@ class Queue(Generic[K]):
         self._passed_over = 0
 
     def __len__(self) -> int:
-        """Keys that wait for a worker now (not those that wait for a time)."""
+        """Number of keys that wait for a worker, excluding those scheduled for later."""
         return len(self._waiting)
 
     @property
     def busy(self) -> int:
-        """Keys that are worked on."""
+        """Number of keys being processed."""
         return len(self._busy)
 
     @property
     def later(self) -> int:
-        """Keys that wait for a time."""
+        """Number of keys scheduled for later."""
         return len(self._due)
 
     @property
     def oldest(self) -> float:
-        """Seconds for which the key that has waited longest has waited for a worker; 0 when none waits. For people."""
+        """Longest current wait for a worker, in seconds; 0 if no key waits. For monitoring only."""
         return time.monotonic() - min(self._since.values()) if self._since else 0.0
 
     @property
     def waiting(self) -> list[Waiting[K]]:
-        """Keys that wait for a worker now, each with its priority. For people."""
+        """Keys that wait for a worker. For monitoring only."""
         now = time.monotonic()
         return [Waiting(key, priority, now - self._since[key]) for key, priority in self._waiting.items()]
 
     @property
     def present(self) -> set[K]:
-        """Keys that are worked on or wait for a worker, and changes that wait a moment for others."""
+        """Keys that are being processed, wait for a worker, or have a debounced change."""
         changes = {key for key, (_, priority) in self._due.items() if priority is Priority.CHANGE}
         return {*self._busy, *self._waiting, *changes}
 
     def is_busy(self, key: K) -> bool:
-        """Whether a worker has the key."""
+        """True if a worker is processing the key."""
         return key in self._busy
 
     def add(self, key: K, priority: Priority = Priority.CHANGE) -> None:
-        """Have the key worked on as soon as possible; a change lifts a waiting resync."""
+        """Queue the key. A change raises the priority of a waiting resync."""
         if key in self._busy:
             self._again[key] = min(priority, self._again.get(key, priority))
             return
@@ -120,7 +120,7 @@ class Queue(Generic[K]):
         self._wake()
 
     def add_after(self, key: K, seconds: float, priority: Priority = Priority.RESYNC) -> None:
-        """Add the key after so many seconds; of several such wishes the earliest counts."""
+        """Queue the key after a delay. If it is already scheduled, the earlier time wins."""
         if seconds <= 0:
             self.add(key, priority)
             return
@@ -146,15 +146,15 @@ class Queue(Generic[K]):
         return seconds
 
     def failures(self, key: K) -> int:
-        """Failures in a row."""
+        """Return the number of consecutive failures."""
         return self._failures.get(key, 0)
 
     def forget(self, key: K) -> None:
-        """The key succeeded: the next failure starts with the shortest backoff."""
+        """Reset the key's backoff after a success."""
         self._failures.pop(key, None)
 
     async def get(self) -> K:
-        """Wait for a key and take it. The caller owes :meth:`done`."""
+        """Wait for a key and take it. The caller must call :meth:`done`."""
         while not self._waiting:
             getter = asyncio.get_running_loop().create_future()
             self._getters.append(getter)
@@ -171,7 +171,7 @@ class Queue(Generic[K]):
         return key
 
     def done(self, key: K) -> None:
-        """The worker is through with the key, well or not."""
+        """Release the key after processing, whether it succeeded or failed."""
         self._busy.discard(key)
         again = self._again.pop(key, None)
         if again is not None:
@@ -180,10 +180,10 @@ class Queue(Generic[K]):
     def _next(self) -> K:
         changes, resyncs = self._order
         for order in self._order:
-            # Entries whose key was lifted or taken meanwhile are left behind; skip them here.
+            # Skip stale entries, whose key was taken or moved to a higher priority.
             while order and self._waiting.get(order[0]) != self._priority_of(order):
                 order.popleft()
-        if changes and not (resyncs and self._passed_over >= PATIENCE):
+        if changes and not (resyncs and self._passed_over >= MAX_OVERTAKES):
             key = changes.popleft()
             self._passed_over = self._passed_over + 1 if resyncs else 0
         else:
@@ -203,16 +203,16 @@ class Queue(Generic[K]):
                 return
 
     def _arm(self) -> None:
-        """Set the one timer to the earliest time that is still wanted."""
+        """Set the single timer to the earliest due time."""
         while self._heap and self._due.get(self._heap[0][2], (None,))[0] != self._heap[0][0]:
             heapq.heappop(self._heap)
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
         if self._heap:
-            self._timer = asyncio.get_running_loop().call_at(self._heap[0][0], self._ring)
+            self._timer = asyncio.get_running_loop().call_at(self._heap[0][0], self._on_timer)
 
-    def _ring(self) -> None:
+    def _on_timer(self) -> None:
         self._timer = None
         now = asyncio.get_running_loop().time()
         while self._heap and self._heap[0][0] <= now:
@@ -223,50 +223,50 @@ class Queue(Generic[K]):
         self._arm()
 
 
-class _Place:
-    """One of the places of those that begin, given back at the end or after :data:`LONG`; it has been acquired."""
+class _Slot:
+    """An acquired concurrency slot, released on exit or after :data:`SLOT_SECONDS`."""
 
-    def __init__(self, places: asyncio.Semaphore) -> None:
-        self._places = places
+    def __init__(self, slots: asyncio.Semaphore) -> None:
+        self._slots = slots
         self._timer: asyncio.TimerHandle | None = None
 
     def __enter__(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(LONG, self._give_back)
+        self._timer = asyncio.get_running_loop().call_later(SLOT_SECONDS, self._release)
 
     def __exit__(self, *_: object) -> None:
-        self._give_back()
+        self._release()
 
-    def _give_back(self) -> None:
+    def _release(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-            self._places.release()
+            self._slots.release()
 
 
 async def work(queue: Queue[K], handle: Callable[[K], Awaitable[None]], workers: int, at_once: int = 0) -> None:
     """Run workers until cancelled.
 
-    With ``at_once``, only so many begin something: what takes longer than :data:`LONG` waits for somebody, and does not
-    count any more. So a server that does not answer holds up nobody, and a burst does not take memory for all workers.
+    ``at_once`` limits concurrency, which bounds memory during a burst. A handler that runs longer than
+    :data:`SLOT_SECONDS` is assumed to wait for I/O and no longer counts, so an unresponsive server blocks no other key.
 
-    ``handle`` reports failures itself and asks for :meth:`Queue.retry`; one that it did not expect is logged and
-    retried here, so that it stays the matter of one key. :class:`~pgherd.errors.Fenced` ends all workers.
+    ``handle`` reports its own failures and calls :meth:`Queue.retry`. Unexpected exceptions are logged and retried
+    here, so they affect only one key. :class:`~pgherd.errors.Fenced` stops all workers.
     """
 
-    places = asyncio.Semaphore(at_once or workers)
+    slots = asyncio.Semaphore(at_once or workers)
 
     async def worker() -> None:
         while True:
-            place = _Place(places)
-            await places.acquire()
+            slot = _Slot(slots)
+            await slots.acquire()
             key = await queue.get()
             try:
-                with place:
+                with slot:
                     await handle(key)
             except Fenced:
                 raise
             except Exception:
-                logger.exception("%s: unexpected failure; next try in %.1f s", key, queue.retry(key))
+                logger.exception("%s: unexpected failure; retrying in %.1f s", key, queue.retry(key))
             finally:
                 queue.done(key)
 

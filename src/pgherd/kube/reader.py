@@ -1,7 +1,7 @@
-"""The verbs that only read. They need nothing of a connection but :class:`~pgherd.kube.call.Fetching`.
+"""The read-only API verbs.
 
-A read-only command takes a small connection (:mod:`pgherd.kube.plain_connection`), while the operator and commands
-that write take the pool. Whoever reads is written against :class:`Reader` and works with both.
+:class:`Reader` needs only a :class:`~pgherd.kube.call.Fetcher`. It works with the lightweight connection of read-only
+commands (:mod:`pgherd.kube.plain_connection`) and with the pool that the operator and other commands use.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import msgspec
 from pgherd.errors import KubernetesError, NotFound
 from pgherd.facts import decoding
 from pgherd.kube import views
-from pgherd.kube.call import Call, Fetching, TimeLimits
+from pgherd.kube.call import Call, Fetcher, TimeLimits
 from pgherd.kube.resources import Ref, Resource
 
 logger = logging.getLogger(__name__)
@@ -29,7 +29,7 @@ LONG = TimeLimits(total=300, silence=60)
 
 @dataclass(frozen=True)
 class Selection:
-    """Which objects of a collection: ``namespace`` empty means all, the selectors are written as for kubectl."""
+    """Filter for a collection. An empty ``namespace`` means all. Selectors use kubectl's syntax."""
 
     namespace: str = ""
     labels: str = ""
@@ -43,15 +43,15 @@ class Selection:
 
 
 class Reader:
-    """One API server. All methods raise the tree of :mod:`pgherd.errors`."""
+    """Read-only client for one API server. All methods raise the exceptions of :mod:`pgherd.errors`."""
 
-    def __init__(self, connection: Fetching) -> None:
-        self._fetching = connection
+    def __init__(self, connection: Fetcher) -> None:
+        self._fetcher = connection
 
     @property
     def server(self) -> str:
         """Base URL of the server."""
-        return self._fetching.server
+        return self._fetcher.server
 
     async def get(self, ref: Ref[T], *, urgent: bool = False) -> T:
         """Read one object from the server."""
@@ -78,13 +78,13 @@ class Reader:
         parameters = selection.parameters | ({"limit": str(limit)} if limit else {})
         while True:
             call = Call("GET", resource.path(selection.namespace), f"list {resource}", parameters, limits=LONG)
-            body = await self._fetching.fetch(call)
+            body = await self._fetcher.fetch(call)
             try:
-                page, odd = views.page(resource.view, body)
+                page, problems = views.page(resource.view, body)
             except msgspec.MsgspecError as error:
                 raise _unreadable(call, error) from None
-            for complaint in odd:
-                logger.error("list %s: left out, because it cannot be read: %s", resource, complaint)
+            for problem in problems:
+                logger.error("list %s: skipping an object that cannot be read: %s", resource, problem)
             yield page
             if not page.metadata.continue_:
                 return
@@ -92,11 +92,11 @@ class Reader:
 
     async def server_version(self) -> str:
         """``gitVersion`` of the server."""
-        body = await self._fetching.fetch(Call("GET", "/version", "get version"))
+        body = await self._fetcher.fetch(Call("GET", "/version", "get version"))
         return str(views.mapping.decode(body).get("gitVersion", ""))
 
     async def _read(self, resource: Resource[T], call: Call) -> T:
-        body = await self._fetching.fetch(call)
+        body = await self._fetcher.fetch(call)
         try:
             return decoding.decode(resource.view, body)
         except msgspec.MsgspecError as error:

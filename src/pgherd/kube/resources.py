@@ -1,4 +1,4 @@
-"""The kinds of Kubernetes objects that pgherd reads or writes: one row each, with the view it is decoded into.
+"""The Kubernetes kinds that pgherd reads or writes, each with the view that it is decoded into.
 
 A :class:`Resource` names a collection of the API, a :class:`Ref` one object in it. Both carry the type of the view, so
 ``await kube.get(PODS.at(namespace, name))`` is a :class:`~pgherd.facts.pods.Pod`.
@@ -40,7 +40,7 @@ class Resource(Generic[T]):
 
     @property
     def api_version(self) -> str:
-        """As in a manifest: ``apps/v1``."""
+        """The ``apiVersion`` of a manifest, such as ``apps/v1``."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
@@ -49,13 +49,13 @@ class Resource(Generic[T]):
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     def path(self, namespace: str = "") -> str:
-        """Path of the collection; without a namespace that of all namespaces."""
+        """Return the collection's path. An empty ``namespace`` means all namespaces."""
         root = f"/apis/{self.group}/{self.version}" if self.group else f"/api/{self.version}"
         scope = f"/namespaces/{namespace}" if namespace and self.namespaced else ""
         return f"{root}{scope}/{self.plural}"
 
     def at(self, namespace: str, name: str) -> Ref[T]:
-        """One object; ``namespace`` is ignored for a kind without namespaces."""
+        """Return a reference to one object. ``namespace`` is ignored for cluster-scoped kinds."""
         return Ref(self, namespace if self.namespaced else "", name)
 
     def of(self, manifest: Mapping[str, Any]) -> Ref[T]:
@@ -64,7 +64,7 @@ class Resource(Generic[T]):
         return self.at(metadata.get("namespace", ""), metadata["name"])
 
     def whole(self) -> Resource[dict[str, Any]]:
-        """The same collection, its objects as whole dicts: for showing, never for caches."""
+        """Return the same collection decoded as complete dicts. Not for use in caches."""
         return replace(self, view=dict)  # type: ignore[arg-type, return-value]
 
     def __str__(self) -> str:
@@ -174,13 +174,13 @@ CHILDREN: tuple[Resource[Any], ...] = (
 """Kinds whose objects belong to one cluster."""
 
 OPTIONAL_CHILDREN: tuple[Resource[Any], ...] = (EVENT_STREAMS, POSTGRES_OPERATIONS)
-"""The same, of kinds that exist only where somebody installed their CRD."""
+"""Child kinds whose CRD may not be installed."""
 
 FOLLOWED_ON_REQUEST: tuple[Resource[Any], ...] = (NETWORK_POLICIES,)
-"""The same, of kinds that the operator has a right to only where the configuration asks for them."""
+"""Child kinds that the operator may access only if the configuration enables them."""
 
 OPTIONAL: tuple[Resource[Any], ...] = (*OPTIONAL_CHILDREN, POSTGRES_TEAMS)
-"""All kinds that somebody may or may not have installed."""
+"""All kinds whose CRD may not be installed."""
 
 RESOURCES: tuple[Resource[Any], ...] = (
     POSTGRESQLS,
@@ -203,7 +203,7 @@ _BY_KIND = {resource.kind: resource for resource in RESOURCES}
 
 
 def resource_of(kind: str) -> Resource[Any]:
-    """The row of a kind by its name in manifests (``StatefulSet``); raises :class:`PgherdError` for an unknown one."""
+    """Look up a resource by kind, such as ``StatefulSet``. Raises :class:`PgherdError` for an unknown kind."""
     try:
         return _BY_KIND[kind]
     except KeyError:

@@ -1,8 +1,8 @@
-"""Which changes of an object can change a decision.
+"""Filters for the object changes that trigger a reconcile.
 
-Patroni renews its leader object and writes each member's position in the log every few seconds. The cache follows them,
-but a cluster is not woken by them: with 1,000 idle clusters that would be hundreds of reconciles per second about
-nothing. Everything that is not listed here matters.
+Every few seconds, Patroni renews its leader object and publishes each member's WAL position. These updates are cached
+but trigger nothing: 1,000 idle clusters would otherwise cause hundreds of reconciles per second. For kinds that are not
+listed here, every change is significant.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def _pod(old: Pod, new: Pod) -> bool:
 
 
 def _member(annotations: Mapping[str, str]) -> dict[str, Any]:
-    """Annotations with Patroni's ``status`` of the member reduced to what is not its position."""
+    """Return the annotations without the WAL positions in Patroni's ``status``."""
     status = annotations.get("status")
     if status is None:
         return dict(annotations)
@@ -51,7 +51,7 @@ def _member(annotations: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _configuration(old: ConfigMap, new: ConfigMap) -> bool:
-    """The record of a cluster is written by us and decides nothing (:mod:`pgherd.history`)."""
+    """Ignore a cluster's history, which the operator writes and no plan reads (:mod:`pgherd.history`)."""
     return (old.data != new.data and HISTORY not in new.data) or _patroni(old, new)
 
 
@@ -67,29 +67,29 @@ def _patroni(old: ConfigMap | Endpoints, new: ConfigMap | Endpoints) -> bool:
         or before.labels != after.labels
         or before.deletion_timestamp != after.deletion_timestamp
         or before.owner_references != after.owner_references
-        or _still(before.annotations) != _still(after.annotations)
+        or _without_heartbeat(before.annotations) != _without_heartbeat(after.annotations)
     )
 
 
-def _still(annotations: Mapping[str, str]) -> dict[str, str]:
+def _without_heartbeat(annotations: Mapping[str, str]) -> dict[str, str]:
     return {key: value for key, value in annotations.items() if key not in HEARTBEAT}
 
 
 def _resource(old: PostgresqlResource, new: PostgresqlResource) -> bool:
-    """Labels, annotations, finalizers and spec are somebody's wish.
+    """True if the labels, annotations, finalizers, spec or status changed.
 
-    A status matters, too, if it did not come with the answer to our own write (:func:`is_only_status`): somebody else
-    wrote it, or the answer was lost, and what the next pass compares its status with is not what stands there.
+    A status change matters unless it arrived in the response to our own write (:func:`is_only_status`). Otherwise
+    another client wrote it or the response was lost, so the last reconcile compared against an outdated status.
     """
-    return _wishes_differ(old, new) or bytes(old.status) != bytes(new.status)
+    return _inputs_differ(old, new) or bytes(old.status) != bytes(new.status)
 
 
 def is_only_status(old: View | None, new: View | None) -> bool:
-    """Whether a cluster's resource differs in nothing but its status."""
-    return isinstance(old, PostgresqlResource) and isinstance(new, PostgresqlResource) and not _wishes_differ(old, new)
+    """True if two versions of a ``postgresql`` resource differ at most in their status."""
+    return isinstance(old, PostgresqlResource) and isinstance(new, PostgresqlResource) and not _inputs_differ(old, new)
 
 
-def _wishes_differ(old: PostgresqlResource, new: PostgresqlResource) -> bool:
+def _inputs_differ(old: PostgresqlResource, new: PostgresqlResource) -> bool:
     before, after = old.metadata, new.metadata
     return (
         before.uid != after.uid
@@ -103,7 +103,7 @@ def _wishes_differ(old: PostgresqlResource, new: PostgresqlResource) -> bool:
 
 
 def _node(old: Node, new: Node) -> bool:
-    """A kubelet tells what it holds and how it is every few minutes."""
+    """Ignore the status updates that a kubelet sends every few minutes."""
     return (
         old.spec.unschedulable != new.spec.unschedulable
         or old.metadata.labels != new.metadata.labels

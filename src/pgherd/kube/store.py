@@ -1,8 +1,8 @@
-"""The cached objects of one kind, also found by the cluster they belong to.
+"""The cached objects of one kind, indexed by name and by cluster.
 
-Invariant: for each name the store holds the newest version that any source (list, watch, answer to an own write) has
-shown, and it never goes back to an older one; so sources may arrive in any order. The one exception is a server with a
-younger history (restored from a backup), where ``younger`` says that what is listed replaces whatever is here.
+Invariant: the store holds the newest version of each object seen in any list, watch event or write response, so these
+may arrive in any order. The only exception is a server that was restored from a backup: with ``rewound``, listed
+objects replace the cached ones regardless of version.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ V = TypeVar("V", bound=View)
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """An object appeared (``old`` is None), changed, or went (``new`` is None).
+    """An object was added (``old`` is None), modified, or deleted (``new`` is None).
 
-    ``initial``: found by the first list, so nothing happened to it. ``clusters`` it belongs or belonged to. Neither
-    ``old`` nor ``new``: objects of this kind can be followed from now on, which concerns all clusters.
+    ``initial`` marks objects from the first list. ``clusters`` are those that the object belongs or belonged to. If
+    both ``old`` and ``new`` are None, the kind has just become watchable, which affects all clusters.
     """
 
     resource: Resource[Any]
@@ -57,7 +57,7 @@ class Store(Generic[V]):
         return self._objects.get(Key(namespace, name))
 
     def version(self, key: Key) -> int:
-        """Of the object as it is known; 0 when it is not."""
+        """Return the cached resource version, or 0 if the object is unknown."""
         stored = self._objects.get(key)
         return stored.metadata.version if stored is not None else 0
 
@@ -70,7 +70,7 @@ class Store(Generic[V]):
         return [self._objects[Key(cluster.namespace, name)] for name in self._clusters.get(cluster, ())]
 
     def cluster_of(self, view: V) -> Key | None:
-        """The cluster an object belongs to: an operation names it; else by its label, else by its owner."""
+        """Return the object's cluster: from the spec of an operation, else from the label, else from the owner."""
         metadata = view.metadata
         if self.resource is POSTGRESQLS:
             return Key(metadata.namespace, metadata.name)
@@ -84,12 +84,12 @@ class Store(Generic[V]):
             name = owner.name if owner else ""
         return Key(metadata.namespace, name) if name else None
 
-    def put(self, view: V, *, initial: bool = False, younger: bool = False) -> Change | None:
-        """Take a version of an object; ``None`` when it is not newer or differs in nothing that matters."""
+    def put(self, view: V, *, initial: bool = False, rewound: bool = False) -> Change | None:
+        """Store an object. Return None if it is not newer or the change is insignificant."""
         key = view.key
         old = self._objects.get(key)
         if old is not None:
-            if not younger and view.metadata.version <= old.metadata.version:
+            if not rewound and view.metadata.version <= old.metadata.version:
                 return None
             if view == old:
                 return None
@@ -103,10 +103,10 @@ class Store(Generic[V]):
             return None
         return Change(self.resource, old, view, _distinct(before, after), initial)
 
-    def drop(self, key: Key, version: int, *, younger: bool = False) -> Change | None:
-        """Forget an object that was gone at ``version``, unless a newer one of that name is known already."""
+    def drop(self, key: Key, version: int, *, rewound: bool = False) -> Change | None:
+        """Remove an object that no longer existed at ``version``, unless the cached one is newer."""
         old = self._objects.get(key)
-        if old is None or (not younger and old.metadata.version > version):
+        if old is None or (not rewound and old.metadata.version > version):
             return None
         del self._objects[key]
         cluster = self.cluster_of(old)

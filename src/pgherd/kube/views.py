@@ -1,8 +1,8 @@
-"""Bytes of the API server → views: one decoder per view, made once.
+"""Decoding of API responses into views, with one cached decoder per view.
 
-Cost matters here and nowhere else in the operator: every watch event passes (decision 2). An event is decoded in
-one pass together with its object. Only what does not fit the view (``"containers": null`` in a bookmark, errors, which
-are a ``Status``) takes a second, slower look.
+This is the operator's only hot path, because every watch event passes through it. An event and its object are decoded
+in one pass. A second, slower pass handles events that do not fit the view: errors, which contain a ``Status``, and
+bookmarks with ``"containers": null``.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class ListMeta(msgspec.Struct, gc=False, rename="camel"):
-    """``metadata`` of a list. ``resource_version`` is the moment from which a watch continues."""
+    """``metadata`` of a list. A watch continues from ``resource_version``."""
 
     resource_version: str = ""
     continue_: str = msgspec.field(default="", name="continue")
@@ -39,7 +39,7 @@ class WatchEvent(msgspec.Struct, Generic[T], gc=False):
 
 
 class StatusCause(msgspec.Struct, gc=False):
-    """One reason of a refusal."""
+    """One cause of a failed request."""
 
     reason: str = ""
     message: str = ""
@@ -47,7 +47,7 @@ class StatusCause(msgspec.Struct, gc=False):
 
 
 class StatusDetails(msgspec.Struct, gc=False, rename="camel"):
-    """Details of a refusal."""
+    """Details of a failed request."""
 
     name: str = ""
     kind: str = ""
@@ -56,7 +56,7 @@ class StatusDetails(msgspec.Struct, gc=False, rename="camel"):
 
 
 class Status(msgspec.Struct, gc=False):
-    """``v1`` Status: the answer of a failed call, and the object of an ERROR event."""
+    """``v1`` Status: the response to a failed call, and the object of an ERROR event."""
 
     status: str = ""
     message: str = ""
@@ -83,15 +83,15 @@ class Decoders(Generic[T]):
         )
 
 
-_made: dict[type[Any], Decoders[Any]] = {}
+_decoders: dict[type[Any], Decoders[Any]] = {}
 
 
 def decoders(view: type[T]) -> Decoders[T]:
     """The decoders of a view."""
-    made = _made.get(view)
-    if made is None:
-        made = _made[view] = Decoders(view)
-    return made
+    cached = _decoders.get(view)
+    if cached is None:
+        cached = _decoders[view] = Decoders(view)
+    return cached
 
 
 status: msgspec.json.Decoder[Status] = msgspec.json.Decoder(Status)
@@ -106,13 +106,13 @@ def page(view: type[T], body: bytes) -> tuple[Page[T], list[str]]:
         return decoders(view).page.decode(body), []
     except msgspec.ValidationError:
         raw = _raw_page.decode(body)
-    items, odd = [], []
+    items, problems = [], []
     for item in raw.items:
         try:
             items.append(decode(view, item))
         except msgspec.ValidationError as error:
-            odd.append(f"{_named(item)}: {error}")
-    return Page(items, raw.metadata), odd
+            problems.append(f"{_named(item)}: {error}")
+    return Page(items, raw.metadata), problems
 
 
 def _named(item: msgspec.Raw) -> str:
