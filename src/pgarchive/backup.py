@@ -11,6 +11,7 @@ import logging
 import time
 from collections import deque
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -20,7 +21,7 @@ from pgarchive.archive import Archive, backups
 from pgarchive.codec import Codec
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
-from pgarchive.names import BackupName, Timeline
+from pgarchive.names import BACKUP_FOLDER, BackupName, Segment, Timeline
 from pgarchive.numbers import number
 from pgarchive.sentinel import Backup
 from pgarchive.server import Identity, ServerError
@@ -88,7 +89,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     stored = backups(archive)
     parent = parent_of(stored, identity, timeline, policy, datetime.now(UTC))
     if identity.in_recovery and policy.primary:
-        _renew_restart_point(conninfo, identity, policy, stored)
+        _renew_restart_point(archive, conninfo, identity, policy, stored)
     if isinstance(parent, str):
         made: Backup | str = parent
     elif not summarizes:
@@ -112,12 +113,19 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     return backup
 
 
-def _renew_restart_point(conninfo: str, identity: Identity, policy: Policy, stored: tuple[Backup, ...]) -> None:
-    newest = next((one for one in reversed(stored) if one.system_identifier == identity.system_identifier), None)
-    if newest is None:
+def _renew_restart_point(
+    archive: Archive, conninfo: str, identity: Identity, policy: Policy, stored: tuple[Backup, ...]
+) -> None:
+    used = [one.finish_lsn for one in stored if one.system_identifier == identity.system_identifier][-1:]
+    # A backup that was killed keeps its name reserved.
+    names = {path.rpartition("/")[2] for path in archive.store.folder(BACKUP_FOLDER).folders}
+    for unfinished in names - {one.name for one in stored}:
+        with suppress(ValueError):
+            used.append(Segment.parse(BackupName.parse(unfinished).start, identity.segment_size).start)
+    if not used:
         return
     try:
-        restart_point.renew(conninfo, policy.primary, newest, identity.segment_size, policy.wait)
+        restart_point.renew(conninfo, policy.primary, max(used), identity.segment_size, policy.wait)
     except ServerError as error:
         # The replica may have a later checkpoint anyway. If not, the backup fails with that reason.
         logger.warning("%s", error)

@@ -14,7 +14,6 @@ import psycopg
 
 from pgarchive import server
 from pgarchive.names import parse_lsn
-from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
 
 logger = logging.getLogger(__name__)
@@ -22,16 +21,16 @@ logger = logging.getLogger(__name__)
 PAUSE = 0.2
 
 
-def renew(replica: str, primary: str, newest: Backup, segment_size: int, seconds: float) -> None:
-    """Let the replica have a checkpoint in a later WAL file than the end of ``newest``.
+def renew(replica: str, primary: str, used: int, segment_size: int, seconds: float) -> None:
+    """Let the replica have a checkpoint in a later WAL file than the position ``used``.
 
     ``replica`` and ``primary`` as for ``server.connect``. Raises ServerError if the primary refuses the checkpoint, or
     if the replica does not replay it in so many seconds.
     """
     with server.connect(replica) as connection:
-        if _last_checkpoint(connection) // segment_size > newest.finish_lsn // segment_size:
+        if _last_checkpoint(connection) // segment_size > used // segment_size:
             return
-        logger.info("no checkpoint since %s: the primary is asked for one", newest.name)
+        logger.info("no checkpoint since the last backup; requesting one on the primary")
         wanted = _checkpoint(primary)
         deadline = time.monotonic() + seconds
         while _last_checkpoint(connection) < wanted:
