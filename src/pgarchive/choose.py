@@ -58,6 +58,8 @@ class Choice:
 
     chain: tuple[Backup, ...]
     timeline: Timeline
+    wal_size: int = 0
+    """Estimated bytes of WAL to replay; 0 if unknown."""
 
 
 @dataclass(frozen=True)

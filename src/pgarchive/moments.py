@@ -38,7 +38,19 @@ def find(archive: Archive, contents: Contents, target: Target) -> tuple[Choice, 
     choice = choose(contents, target)
     if isinstance(choice, Impossible):
         return choice
+    choice = replace(choice, wal_size=_wal_size(contents, choice, target))
     return (choice, target) if target.time is None else _at(target.time, archive, contents, choice, target)
+
+
+def _wal_size(contents: Contents, choice: Choice, target: Target) -> int:
+    """Estimate the bytes to replay. For a target time, they end with the first segment that was archived after it."""
+    size = contents.segment_size
+    first = number = choice.chain[-1].start_lsn // size
+    while archived := contents.segments.get(choice.timeline.segment(number, size)):
+        number += 1
+        if (target.time and archived > target.time) or (target.lsn and number * size > target.lsn):
+            break
+    return (number - first) * size
 
 
 def _at(

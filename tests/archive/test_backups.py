@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from api_client import eventually
 from archive.databases import Database, Source, place, restore_command, source
 from archive.extent import only_in_all
 from pgarchive import backup, full, recovery, restore, sentinel, server, tar
@@ -21,9 +22,12 @@ from pgarchive.archive import Archive, look, open_archive
 from pgarchive.backup import NotArchived
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.full import Options
+from pgarchive.moments import find
+from pgarchive.progress import listening
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
 from pgarchive.verify import problems
+from pgherd_instance.data.replay import reporting_progress
 
 pytestmark = pytest.mark.cluster
 
@@ -332,3 +336,33 @@ def test_a_clone_of_a_clone() -> None:
         with copy.running() as connection:
             copy.recovered()
             assert connection.execute("SELECT n FROM event").fetchone() == (1,)
+
+
+def test_a_killed_backup_does_not_block_the_next_one_of_a_replica() -> None:
+    with source(18) as original, place(18) as replica:
+        primary, archive = original.database, original.archive
+        with primary.running(**original.archiving):
+            replica.program("pg_basebackup", "-D", replica.data, "-d", primary.conninfo, "-R", "-c", "fast", "-N")
+            with replica.running() as connection:
+                (start,) = connection.execute("SELECT redo_wal_file FROM pg_control_checkpoint()").fetchone()
+                archive.store.write(f"basebackups_005/base_{start}/maker", [b"killed 0"])
+                made = backup.back_up(archive, replica.data, replica.conninfo, replace(FULL, primary=primary.conninfo))
+    assert made.name > f"base_{start}"
+
+
+def test_recovery_reports_how_much_wal_it_has_replayed() -> None:
+    with source(18, "--wal-segsize=1") as original, place(18) as copy:
+        primary, archive = original.database, original.archive
+        with primary.running(**original.archiving) as connection:
+            backup.back_up(archive, primary.data, primary.conninfo, FULL)
+            for table in "abc":
+                connection.execute(f"CREATE TABLE {table} ()")
+                (last,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
+            eventually((original.root / "wal_005" / last).exists, "the WAL is archived")
+            choice, _ = find(archive, look(archive), Target())
+        restore.restore(archive, choice.chain, copy.data, restore.Options())
+        (copy.data / "recovery.signal").touch()
+        stalling = f"while test %f = {last}; do sleep 1; done; {restore_command(original.root)}"
+        lines: list[str] = []
+        with listening(lines.append), reporting_progress(copy.data, choice), copy.running(restore_command=stalling):
+            eventually(lambda: any("replaying WAL: 3.0 MiB of 4.0 MiB (75 %)" in line for line in lines), "progress")

@@ -119,3 +119,10 @@ def test_former_data_do_not_go_with_their_volume() -> None:
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
     (refused,) = steps([LEADER, REPLICA.but(annotations=kept)], claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"))
     assert f"Failed on PostgresOperation/wish ({ONE} keeps former data. Cure: pgherd upgrade" in refused
+
+
+def test_the_operation_shows_the_progress_of_the_copy() -> None:
+    progress = "copying: 1.0 GiB of 4.0 GiB (25 %), about 3 min left"
+    copying = REPLICA.but(state="creating replica", tags={"copying": progress})
+    moved = [claim(ZERO, "5Gi", "slow"), claim(ONE, "2Gi", "slow")]
+    assert steps([LEADER, copying], *moved, status=BEGUN) == [write("Running", f"{ONE}: {progress}")]

@@ -12,11 +12,12 @@ import re
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from pgarchive.progress import Progress
 from pgherd_instance.data import copy_progress, new_data
+from pgherd_instance.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
@@ -45,22 +46,32 @@ def copy(data: Path, connstring: str, retries: int) -> bool:
         if attempt:
             time.sleep(PAUSE * attempt)
         new_data.empty(data)
-        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring, "--wal-method=stream"]
-        status = _run([*command, "--checkpoint=fast", "--no-password", "--progress"])
-        if status == 0:
+        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring]
+        try:
+            run(command)
+        except InstanceError as error:
+            logger.warning("%s (attempt %d of %d)", error, attempt + 1, retries + 1)
+        else:
             return True
-        logger.warning("pg_basebackup ended with status %d (attempt %d of %d)", status, attempt + 1, retries + 1)
     return False
 
 
-def _run(command: Sequence[str]) -> int:
-    """The program's status. Its lines of progress become ours, all others go on to the log."""
-    progress = Progress("copying", 0)
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, errors="replace") as program:
+def run(command: Sequence[str], environment: Mapping[str, str] | None = None) -> None:
+    """Run a ``pg_basebackup`` command, and log its progress and messages. Raises InstanceError if it fails."""
+    progress, messages = Progress("copying", 0), ""
+    command = [*command, "--wal-method=stream", "--checkpoint=fast", "--no-password", "--progress"]
+    with subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True, errors="replace") as program:
         assert program.stderr is not None
-        for line in program.stderr:
-            if hit := COPIED.match(line):
-                progress.reach(int(hit[1]) << 10, int(hit[2]) << 10)
-            else:
-                sys.stderr.write(line)
-    return program.returncode
+        try:
+            for line in program.stderr:
+                if hit := COPIED.match(line):
+                    progress.reach(int(hit[1]) << 10, int(hit[2]) << 10)
+                else:
+                    sys.stderr.write(line)
+                    messages = (messages + line)[-300:]
+        except BaseException:
+            # The caller may be giving up because the volume is almost full.
+            program.kill()
+            raise
+    if program.returncode:
+        raise InstanceError(f"pg_basebackup exited with status {program.returncode}: {messages.strip()}")

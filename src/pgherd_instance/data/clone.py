@@ -28,6 +28,7 @@ from pgarchive.errors import ArchiveError
 from pgherd_instance.config import wal_environment
 from pgherd_instance.data import basebackup, copy_progress
 from pgherd_instance.data.copied_data import Copy
+from pgherd_instance.data.replay import reporting_progress
 from pgherd_instance.errors import ConfigurationError, InstanceError
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import timelines
@@ -108,7 +109,8 @@ def from_archive(arguments: Sequence[str]) -> int:
                 restoring.restore(archive, choice.chain, copy.place.data, restoring.Options())
                 progress.say(f"replaying the WAL up to {limit}")
                 source = {**without_archives(os.environ), **variables}
-                copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
+                with reporting_progress(copy.place.data, choice):
+                    copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
             copy.complete()
     except ArchiveError as error:
         raise InstanceError(f"the clone cannot be made: {error}") from None

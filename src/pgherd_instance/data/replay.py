@@ -10,13 +10,20 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import re
 import signal
 import subprocess
 import tempfile
+import threading
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from pgarchive.choose import Choice
+from pgarchive.contents import segment_size_of
+from pgarchive.names import Segment
+from pgarchive.progress import Progress
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server import postmaster
 from pgherd_instance.signals import bound_to_this
 
 logger = logging.getLogger(__name__)
@@ -24,6 +31,8 @@ logger = logging.getLogger(__name__)
 PAUSE = 0.05
 PORT = "5432"
 """In the name of the socket, whatever the environment says."""
+RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
+"""Title of the startup process. It is the only source of the position while the server accepts no connections."""
 _ALONE = {
     "listen_addresses": "",
     "port": PORT,
@@ -100,3 +109,32 @@ def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
             continue
         raise InstanceError(f"PostgreSQL ended with status {status} before its recovery was complete; see above")
     logger.info("recovery is complete")
+
+
+@contextlib.contextmanager
+def reporting_progress(data: Path, choice: Choice) -> Iterator[None]:
+    """Log how much WAL the server on ``data`` has replayed, until the block ends."""
+    progress, size = Progress("replaying WAL", choice.wal_size), segment_size_of(choice.chain)
+    start, finished = choice.chain[-1].start_lsn // size * size, threading.Event()
+
+    def watch() -> None:
+        while not finished.wait(1.0):
+            if name := _current_segment(data):
+                progress.reach(max(0, Segment.parse(name, size).start - start), choice.wal_size)
+
+    watcher = threading.Thread(target=watch, name="replay progress", daemon=True)
+    watcher.start()
+    try:
+        yield
+    finally:
+        finished.set()
+        watcher.join()
+
+
+def _current_segment(data: Path) -> str | None:
+    server = postmaster.find(data)
+    for pid in postmaster.children(server) if server else ():
+        with contextlib.suppress(OSError):
+            if title := RECOVERING.search(Path(f"/proc/{pid}/cmdline").read_bytes()):
+                return title[1].decode()
+    return None

@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 import os
 import signal
-import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -19,7 +18,8 @@ from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.data import disk_space
+from pgarchive.progress import listening
+from pgherd_instance.data import basebackup, disk_space
 from pgherd_instance.data.copied_data import Copy
 from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
@@ -40,6 +40,10 @@ FULL = "the volume is almost full"
 MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
 DROP_SLOT = "SELECT pg_catalog.pg_drop_replication_slot(%s)"
 Say = Callable[[str], None]
+
+
+class _VolumeFull(BaseException):
+    """Raised by a signal handler. It is no Exception, because logging would swallow that."""
 
 
 @dataclass(frozen=True)
@@ -76,7 +80,7 @@ def while_there_is_room(place: Place) -> Iterator[None]:
     the WAL that it needs, must not stop the living server."""
 
     def give_up(*_: object) -> None:
-        raise InstanceError(FULL)
+        raise _VolumeFull
 
     def watch() -> None:
         while not ended.wait(PAUSE):
@@ -89,6 +93,8 @@ def while_there_is_room(place: Place) -> Iterator[None]:
     watcher.start()
     try:
         yield
+    except _VolumeFull:
+        raise InstanceError(FULL) from None
     finally:
         ended.set()
         watcher.join()
@@ -97,7 +103,8 @@ def while_there_is_room(place: Place) -> Iterator[None]:
 
 def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
     say("copying the data; clients work")
-    position = _copy(place, source, target)
+    with listening(say):
+        position = _copy(place, source, target)
     say("the new version catches up; clients work")
     settings = {
         **subscriber.settings(place, len(publisher.databases(source.conninfo)), target),
@@ -173,10 +180,7 @@ def _copy(place: Place, source: Source, target: str) -> str:
     with connected(source.conninfo, "postgres") as primary:
         primary.execute(MAKE_SLOT, (COPY_SLOT,))
     command = [place.program(source.version, "pg_basebackup"), "--pgdata", str(copy.place.data), "--dbname", reached]
-    options = ["--wal-method=stream", "--slot", COPY_SLOT, "--checkpoint=fast", "--no-password", "--no-sync"]
-    copied = subprocess.run([*command, *options], env=environment, capture_output=True, text=True, errors="replace")
-    if copied.returncode:
-        raise InstanceError(f"the data cannot be copied: {copied.stderr.strip()[-300:]}")
+    basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)
     position = publisher.publish(source.conninfo, holds=True)
     (copy.place.data / "standby.signal").touch(mode=0o600)
     target_settings = {

@@ -8,13 +8,13 @@ present data. When the new version takes over, the pod exchanges the two folders
 from __future__ import annotations
 
 import argparse
-import subprocess
 import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.data import basebackup
 from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, subscriber
@@ -75,10 +75,7 @@ def _leader(store: Store) -> str:
 
 def _copy(place: Place, version: str, folder: Path, source: str, environment: dict[str, str]) -> None:
     command = [place.program(version, "pg_basebackup"), "--pgdata", str(folder), "--dbname", source]
-    options = ["--wal-method=stream", "--checkpoint=fast", "--no-password"]
-    copied = subprocess.run([*command, *options], env=environment, capture_output=True, text=True, errors="replace")
-    if copied.returncode:
-        raise InstanceError(f"the new version cannot be copied: {copied.stderr.strip()[-300:]}")
+    basebackup.run(command, environment)
 
 
 def _stay(conninfo: str, reporter: Reporter, version: str) -> None:

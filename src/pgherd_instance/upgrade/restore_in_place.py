@@ -28,7 +28,7 @@ from pgarchive.names import parse_lsn
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data import disk_space, tablespaces
 from pgherd_instance.data.clone import RESTORE_COMMAND
-from pgherd_instance.data.replay import replay
+from pgherd_instance.data.replay import replay, reporting_progress
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import timelines
@@ -61,7 +61,8 @@ def make(place: Place, moment: str) -> int:
     except ArchiveError as error:
         raise InstanceError(f"the backup cannot be restored: {error}") from None
     settings = recovery.settings(choice, limit, RESTORE_COMMAND)
-    replay(place.new, connection.programs(), settings, {**os.environ, **variables})
+    with reporting_progress(place.new, choice):
+        replay(place.new, connection.programs(), settings, {**os.environ, **variables})
     dynamic = place.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, place.new)

@@ -100,6 +100,8 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
     for instance in observed.instances:
         follows = instance.streams and instance.follows(leader.member.timeline, maximum_lag(patroni.dynamic))
         if instance is not chosen and instance is not leader and not follows:
+            if instance.member and instance.member.copying:
+                return f"{instance.name}: {instance.member.copying}"
             return f"{instance.name} copies the data, or follows not closely yet"
     return ""
 
