@@ -29,14 +29,14 @@ WANTED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
         "pynacl": (),
     },
 }
-"""Folder to packages with their extras: the images, and the tool that lists what is in them."""
+"""Directory → packages with their extras, for each image and for the SBOM tool."""
 NOT_HERE = ("sys_platform == 'win32'", "os_name == 'nt'", "platform_python_implementation == 'PyPy'")
 BROWSER = "sys_platform == 'emscripten'"
 OLD_PYTHON = ("python_full_version < '3.11", "python_full_version < '3.12", "python_full_version < '3.13")
 
 
 def closure(lock: Mapping[str, Any], wanted: Mapping[str, tuple[str, ...]]) -> dict[str, Mapping[str, Any]]:
-    """Name to locked package: all that the images' Python 3.13 needs on Linux, without the project itself."""
+    """Return name → locked package for all dependencies on Linux with Python 3.13, except the project itself."""
     packages = {package["name"]: package for package in lock["package"]}
     found: dict[str, Mapping[str, Any]] = {}
     seen: set[tuple[str, str]] = set()
@@ -57,7 +57,7 @@ def closure(lock: Mapping[str, Any], wanted: Mapping[str, tuple[str, ...]]) -> d
 
 
 def lines(lock: Mapping[str, Any], image: str) -> Iterator[str]:
-    """A requirements file, as `pip install --require-hashes` wants it."""
+    """Yield the lines of a requirements file for `pip install --require-hashes`."""
     yield "# Written by images/requirements.py from uv.lock."
     for name, package in closure(lock, WANTED[image]).items():
         hashes = sorted(file["hash"] for file in [package.get("sdist"), *package.get("wheels", ())] if file)

@@ -1,3 +1,3 @@
 #!/bin/sh
-# The name is the contract's: manifests call it.
+# Keep this file name: existing manifests refer to it.
 PYTHONPATH=/usr/lib/pgherd exec python3 -B -m pgherd_pooler

@@ -1,9 +1,9 @@
-"""Used while the image is built: extensions compiled for the majors that came from wheels (``sources.py``).
+"""Build step: compiles extensions for the PostgreSQL versions installed from wheels (``sources.py``).
 
     compile_extensions.py FILE MAJOR...
 
-What the archive does not give is left out and said, since an image must not fail for a mirror that lacks a file; what
-does not compile fails. ``FILE`` gets what was used, for the bill of materials.
+If the mirror lacks a source archive, that extension is skipped with a message. A compile error fails the build.
+``FILE`` receives the list of sources for the bill of materials.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ WORK = Path("/build/extensions")
 
 
 def install(majors: list[int]) -> Iterator[dict[str, object]]:
-    """What was used: its package URL and the majors it is for. Raises SystemExit for what does not compile."""
+    """Yield the package URL and major versions of each compiled source. Raises SystemExit on a compile error."""
     run("apt-get", "update", "-q")
     run("apt-get", "install", "-yq", "--no-install-recommends", *TOOLS)
     add_releases({*RELEASES.values(), *(source.release for source in SOURCES)})
@@ -39,7 +39,7 @@ def install(majors: list[int]) -> Iterator[dict[str, object]]:
 
 
 def download(source: Source) -> Path | None:
-    """A folder with what upstream made, verified, and what Debian changed; None when this mirror does not have both."""
+    """Download the verified upstream source and Debian's patches. Return their directory, or None if one is missing."""
     folder = WORK / source.name
     tree = folder / "tree"
     tree.mkdir(parents=True)
@@ -69,7 +69,7 @@ def compile_for(major: int, source: Source, tree: Path) -> None:
         build("cmake", "-S", str(folder.parent), "-B", str(folder), *settings)
         make: tuple[str, ...] = ("make", "-C", str(folder))
     else:
-        # The wheels' run path is a folder of the machine that made them; ours is set afterwards.
+        # The wheels' RPATH points to the machine that built them. Ours is set later.
         options = (f"PG_CONFIG={program}", "USE_PGXS=1", "with_llvm=no", "rpath=", *source.options)
         make = ("make", "-C", str(folder), *options)
     build(*make, "-j2")
@@ -78,7 +78,7 @@ def compile_for(major: int, source: Source, tree: Path) -> None:
 
 
 def build(*command: str) -> None:
-    """Raises SystemExit with what it said; warnings of a build that goes well are nobody's business."""
+    """Run a build command quietly. If it fails, raise SystemExit with its output."""
     done = subprocess.run(command, check=False, capture_output=True, text=True)
     if done.returncode:
         sys.exit(f"{' '.join(command)}\n{done.stdout[-2000:]}\n{done.stderr[-4000:]}")

@@ -1,6 +1,8 @@
-"""What PostgreSQL really has in an image, looked up in its folders, and what it lacks of the contract's list.
+"""Build step: lists the extensions and features of PostgreSQL in the image, and those of Spilo that are missing.
 
-contents.py FILE: used while the image is built; tests look with the same functions.
+    contents.py FILE
+
+Tests use the same functions.
 """
 
 from __future__ import annotations
@@ -16,11 +18,11 @@ import extensions
 
 POSTGRESQL = Path("/usr/lib/postgresql")
 BUILT_WITH = {"ICU": "--with-icu", "LLVM": "--with-llvm", "LDAP": "--with-ldap", "PAM": "--with-pam"}
-"""What a server can only be built with → what ``configure`` was told then."""
+"""Compile-time feature → its ``configure`` option."""
 
 
 def contents(folder: Path) -> dict[str, Any]:
-    """Major → what a person may create, and what of the list and of the server's own abilities is not there."""
+    """Return the available extensions, and the missing extensions and features, for each major version."""
     found = {}
     for program in sorted(folder.glob("*/bin/pg_config")):
         said = subprocess.run([program], capture_output=True, text=True, check=True).stdout
@@ -37,7 +39,7 @@ def contents(folder: Path) -> dict[str, Any]:
 
 
 def extensions_in(folder: Path) -> dict[str, str]:
-    """Name → version, as each control file says it."""
+    """Return name → default version, from the control files."""
     found = {}
     for file in sorted(folder.glob("*.control")):
         version = re.search(r"(?m)^\s*default_version\s*=\s*'?([^'\s]+)", file.read_text())

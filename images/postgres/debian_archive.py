@@ -1,4 +1,4 @@
-"""Used while the image is built: Debian's archive, as the base knows it, asked for what belongs to other releases."""
+"""Build helper: downloads packages of other Debian releases from the base image's mirror."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ NOT_STABLE = "forky"
 
 
 def add_releases(releases: Iterable[str]) -> None:
-    """Their packages, and the sources of these and of the base. Nothing may be installed by name after this.
+    """Add these releases' packages, and their and the base's sources. Install nothing by name after this.
 
-    The lists of a release that is not stable end after a week, and a mirror may be older than that."""
+    The package lists of a testing release expire after a week, and a mirror may be older than that.
+    """
     command = ("apt-get", "indextargets", "--format", "$(REPO_URI)", "Identifier: Packages", f"Codename: {BASE}")
     archive = read(*command).split()[0]
     lines = []
@@ -30,7 +31,7 @@ def add_releases(releases: Iterable[str]) -> None:
 
 
 def fetch(folder: Path, *command: str) -> None:
-    """Into the folder, or not: a mirror may lack a file."""
+    """Download into the directory. Failures are ignored, because a mirror may lack a file."""
     subprocess.run(("apt-get", *command), cwd=folder, check=False, capture_output=True)
 
 

@@ -1,10 +1,10 @@
-"""Used while the image is built: PostgreSQL and its extensions as packages of Debian or of PGDG, or neither.
+"""Build step: installs PostgreSQL and its extensions from Debian or PGDG packages.
 
     debian_packages.py SOURCE MAJOR...
 
-``debian`` takes what the base's own archive has, one major of PostgreSQL; ``pgdg`` adds the archive of the PostgreSQL
-project first, by the program that Debian ships for it; ``wheels`` only gets the libraries that the wheels' extensions
-need. An extension that has no package for a major is left out and said; a major without a server fails.
+``debian`` uses the base image's repository, which has one major version. ``pgdg`` first adds the PostgreSQL project's
+repository, with Debian's script. ``wheels`` installs only the libraries that the wheels' extensions need. An extension
+without a package is skipped with a message. A missing server package fails the build.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ import extensions
 
 ADD_PGDG = "/usr/share/postgresql-common/pgdg/apt.postgresql.org.sh"
 NEW_CLUSTERS = Path("/etc/postgresql-common/createcluster.conf")
-# A key pair that ssl-cert makes while it is installed is everybody's who has the image.
+# ssl-cert generates a key pair at installation, which every user of the image would share.
 SHARED_SECRETS = (Path("/etc/ssl/private/ssl-cert-snakeoil.key"), Path("/etc/ssl/certs/ssl-cert-snakeoil.pem"))
-# Beside what the wheels themselves need.
+# In addition to the wheels' own dependencies.
 LIBRARIES_FOR_WHEELS = ("liblua5.3-0", "libprotobuf-c1")
-# The package's belongs to one user; each pod makes its own, as whoever it runs.
+# The package's directory belongs to one user. Each pod creates its own, under its own user ID.
 SOCKETS = Path("/run/postgresql")
 
 
 class SourceError(Exception):
-    """The packages cannot be had; the message names the cure."""
+    """The packages are unavailable. The message includes the fix."""
 
 
 def install(source: str, majors: list[str]) -> None:
@@ -40,14 +40,14 @@ def install(source: str, majors: list[str]) -> None:
         apt_install(*LIBRARIES_FOR_WHEELS)
         return
     apt_install("postgresql-common")
-    # Else the package of each major makes a database cluster in the image.
+    # Otherwise each server package creates a database cluster in the image.
     text = re.sub(r"(?m)^#?create_main_cluster\b.*$", "create_main_cluster = false", NEW_CLUSTERS.read_text())
     NEW_CLUSTERS.write_text(text)
     if source == "pgdg":
         run(ADD_PGDG, "-y")
-        # An archive that is not reached is no error to apt, and Debian's own package would be taken instead.
+        # apt ignores an unreachable repository, and would install Debian's package instead.
         if "-pgdg" not in read("apt-cache", "policy"):
-            raise SourceError("POSTGRESQL_SOURCE=pgdg: its archive is not reached from here; use debian or wheels")
+            raise SourceError("POSTGRESQL_SOURCE=pgdg: the repository is unreachable; use debian or wheels")
     known = set(read("apt-cache", "pkgnames", "postgresql-").split())
     for major in majors:
         apt_install(*chosen(major, known))
@@ -57,7 +57,7 @@ def install(source: str, majors: list[str]) -> None:
 
 
 def chosen(major: str, known: set[str]) -> list[str]:
-    """The server, and of the rest what this archive has."""
+    """Return the server package and all extension packages that the repository has."""
     server = f"postgresql-{major}"
     if server not in known:
         have = sorted(name.partition("-")[2] for name in known if re.fullmatch(r"postgresql-\d+", name))

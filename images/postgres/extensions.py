@@ -1,7 +1,7 @@
-"""The extensions that an image of the contract has beside PostgreSQL's own (spec instance 1.8).
+"""The extensions that Spilo offers in addition to PostgreSQL's own (spec instance 1.8).
 
-A name is what a person writes after ``CREATE EXTENSION``, or in ``shared_preload_libraries`` where there is nothing to
-create. Debian and PGDG both call their packages ``postgresql-MAJOR-NAME``.
+Names are those for ``CREATE EXTENSION``, or for ``shared_preload_libraries`` if there is nothing to create. Debian and
+PGDG both name their packages ``postgresql-MAJOR-NAME``.
 """
 
 from __future__ import annotations
@@ -48,13 +48,13 @@ PACKAGES: Mapping[str, str] = {
 """Extension, library or program → its package, without ``postgresql-MAJOR-``."""
 
 LANGUAGES: Mapping[str, str] = {"plpython3u": "plpython3", "pltcl": "pltcl"}
-"""Extension → package, without ``postgresql-`` before and ``-MAJOR`` behind it."""
+"""Extension → package, without the prefix ``postgresql-`` and the suffix ``-MAJOR``."""
 
 WANTED = (*PACKAGES, *LANGUAGES)
 
 
 def packages(major: str) -> dict[str, str]:
-    """Name → Debian's package for this major."""
+    """Return name → Debian package for this major version."""
     return {
         **{name: f"postgresql-{major}-{package}" for name, package in PACKAGES.items()},
         **{name: f"postgresql-{package}-{major}" for name, package in LANGUAGES.items()},

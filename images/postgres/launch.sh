@@ -1,12 +1,12 @@
 #!/bin/sh
-# The name is the contract's: manifests and people call it.
+# Keep this file name: manifests and users know it from Spilo.
 
-# Started as process 1 (a manifest with a command of its own), Python would lose a request to stop in its first tenth of a
-# second, before it can hold signals. The image's own entry point has tini there already.
+# If a manifest sets its own command, this is PID 1. Python would then drop a stop signal in its first tenth of a
+# second, before it blocks signals. The image's own entry point already uses tini.
 if [ "$$" -eq 1 ]; then
     exec /usr/bin/tini -- /bin/sh "$0" "$@"
 fi
-# The same image makes logical backups: the operator tells their pods a provider, and those of databases none.
+# The same image takes logical backups. The operator sets a provider only in those pods.
 if [ -n "${LOGICAL_BACKUP_PROVIDER:-}" ]; then
     exec /opt/pgherd/bin/python -m pgherd_instance logical-backup
 fi

@@ -1,8 +1,8 @@
-"""Where the extensions for the wheels' majors come from.
+"""Sources of the extensions for PostgreSQL installed from wheels.
 
-The packages of a Debian release fit the major that the release has: an extension needs the same major and build options
-that no distribution changes, and a server refuses one that does not fit. Other majors are compiled against the wheel's
-own headers, from upstream archives as Debian keeps them, pinned by SHA-256.
+A Debian release's binary packages work with the wheel of the same major version. No distribution changes the relevant
+build options, and the server rejects an incompatible library. For other versions, extensions are compiled against the
+wheel's headers, from Debian's copies of the upstream archives, pinned by SHA-256.
 """
 
 from __future__ import annotations
@@ -10,17 +10,17 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 RELEASES = {15: "bookworm", 17: "trixie", 18: "forky"}
-"""Major → the Debian release that has it. Forky is not stable yet: what it gives changes from build to build."""
+"""Major version → the Debian release that ships it. Forky is not stable yet, so its packages vary between builds."""
 OLDER = (14, 15, 16)
 
 
 @dataclass(frozen=True)
 class Source:
-    """An upstream archive: the extension in it, Debian's source package, the release whose list names that, and what it
-    is compiled for.
+    """An upstream archive: its extension, Debian source package and release, and the versions to compile for.
 
-    ``options`` are variables of make; ``cmake`` says that the project wants that first; ``patched``: Debian's changes
-    mend what upstream's version must not be run with."""
+    ``options`` are make variables. ``cmake`` runs CMake first. ``patched`` applies Debian's patches, without which the
+    upstream version is unsafe.
+    """
 
     extension: str
     name: str
@@ -73,16 +73,16 @@ SOURCES = (
     Source("plprofiler", "plprofiler", "trixie", "4.2.5", DIGESTS["plprofiler"]),
     Source("plproxy", "postgresql-plproxy", "trixie", "2.11.0", DIGESTS["plproxy"]),
     Source("set_user", "postgresql-set-user", "forky", "4.2.0", DIGESTS["set_user"]),
-    # Its own default is whatever the building machine's processor can do.
+    # The default optimizes for the build machine's CPU.
     Source("vector", "pgvector", "trixie", "0.8.0", DIGESTS["vector"], options=("OPTFLAGS=",)),
     Source("pllua", "postgresql-pllua", "trixie", "2.0.12", DIGESTS["pllua"], options=LUA),
-    # The edition under the Apache licence, as the reference's; nothing calls home.
+    # The Apache-licensed edition, as in Spilo, without telemetry.
     Source("timescaledb", "timescaledb", "trixie", "2.19.3+dfsg", DIGESTS["timescaledb"], cmake=TIMESCALE),
 )
 TOOLS = (
     "bison", "cmake", "dpkg-dev", "flex", "gcc", "libc6-dev", "libkrb5-dev", "liblua5.3-dev", "liblz4-dev",
     "libreadline-dev", "libssl-dev", "libxml2-dev", "libxslt1-dev", "libzstd-dev", "lua5.3", "make", "zlib1g-dev",
 )  # fmt: skip
-"""Debian's packages that compiling needs."""
+"""Debian packages needed for compiling."""
 LEFT_OUT = ("postgis",)
-"""Not unpacked: its libraries are larger than all else together, and each release has others."""
+"""Not unpacked: its libraries are larger than everything else together, and differ in each release."""

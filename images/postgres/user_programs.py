@@ -1,6 +1,6 @@
-"""Used while the image is built: the newest PostgreSQL's programs on the path.
+"""Build step: puts wrappers for the newest PostgreSQL's tools on the PATH.
 
-For somebody who comes in by `kubectl exec`: root, or a user id that no database role is named after.
+They set a default host and user, because `kubectl exec` may run as root or as an ID without a database role.
 """
 
 from __future__ import annotations

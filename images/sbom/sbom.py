@@ -1,11 +1,10 @@
-"""Used while an image is built: what is in it, as CycloneDX 1.6.
+"""Build step: writes the image's software bill of materials as CycloneDX 1.6.
 
     sbom.py NAME VERSION FILE
 
-Debian's packages are those of the base, listed by ``dpkg-query`` before the tools of the build came; Python's are what
-is installed, not what was asked for; PostgreSQL's majors are what their own ``pg_config`` says; extensions that no
-package manager of the image knows are listed by what put them there. What the database image lacks of its contract is a
-property of the whole.
+Debian packages come from ``dpkg-query``, run before the build tools were installed. Python packages are the installed
+ones. PostgreSQL versions come from ``pg_config``. Extensions that no package manager knows are listed by the step that
+installed them. Spilo features that the database image lacks are recorded as properties.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ def postgresql(folder: Path) -> Iterator[Component]:
 
 
 def extensions(listed: str) -> Iterator[Component]:
-    """``listed`` is what ``wheel_extensions.py`` wrote."""
+    """``listed`` is the output of ``compile_extensions.py`` and ``unpack_extensions.py``."""
     for one in json.loads(listed):
         url = PackageURL.from_string(one["purl"])
         majors = ", ".join(map(str, one["majors"]))

@@ -1,7 +1,15 @@
-"""What runs inside a database pod.
+"""Programs of a database pod.
 
-The Spilo environment contract goes in (``environment``), Patroni's configuration comes out (``configuration``), and one
-process stays above Patroni until nothing of the pod is left (``supervise``). Everything between is a pure function of
-the environment and of what was found on the machine (``machine``). Imports nothing of ``pgherd``: the operator and the
-pod know each other only through the contract (spec instance 1).
+The pod reads the environment variables of the Spilo image (the "Spilo contract", spec instance 1), writes Patroni's
+configuration, and supervises Patroni. The contract is the only link to the operator: nothing here imports ``pgherd``.
+
+* ``config`` turns the environment into Patroni's configuration.
+* ``main`` prepares the pod and then executes ``supervise``, the parent process of Patroni.
+* ``patroni`` runs Patroni with our patches.
+* ``data`` fills the data directory of a replica or a clone.
+* ``bootstrap`` and ``server`` work on the running PostgreSQL server.
+* ``archive`` takes and verifies base backups. ``dumps`` takes and restores logical backups.
+* ``upgrade`` and ``logical_upgrade`` change the major version. ``upgrade`` also restores in place.
+
+``supervise``, ``token_login``, ``patroni`` and ``pooler`` are started with ``python -m``, so their names must stay.
 """

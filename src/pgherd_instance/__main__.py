@@ -1,4 +1,4 @@
-"""``python -m pgherd_instance`` is the container's main process; with a word after it, one of its helper programs."""
+"""``python -m pgherd_instance [COMMAND]``: the container's main process, or one of its helper programs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pgherd_instance.errors import InstanceError
 from pgherd_instance.main import termination_log
 from pgherd_instance.supervise import LOG_FORMAT
 
-# Imported when asked for: the main process needs no database driver, and a pod starts the sooner.
+# Imported on demand: the main process needs no database driver, so the pod starts sooner.
 COMMANDS = {
     "run": "pgherd_instance.main.entry:main",
     "configure": "pgherd_instance.main.entry:show",
@@ -38,22 +38,21 @@ COMMANDS = {
     "logical-backup": "pgherd_instance.dumps.logical_backup:main",
 }
 ENDS_THE_POD = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
-"""Without them there are no data to start with, so the container ends after their errors."""
+"""If one of these commands fails, there is no data to start with and the container exits."""
 SESSIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0"
-"""What people set for their own sessions (``ALTER DATABASE … SET``) does not count for ours, nor for those of
-PostgreSQL's programs that we call. A limit would end a check that takes hours. A search path would let the owner of a
-database put his own operators under the queries of a superuser."""
+"""Overrides ``ALTER DATABASE … SET`` in our sessions and in those of the PostgreSQL tools that we run. A timeout would
+abort a check that takes hours. A search path would let a database owner inject operators into a superuser's queries."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Returns the exit status of the program."""
+    """Run the command and return its exit status."""
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     name, rest = (arguments[0], arguments[1:]) if arguments else ("run", [])
     if name not in COMMANDS:
-        logging.error("%s is not one of %s", name, ", ".join(COMMANDS))
+        logging.error("unknown command %s. Use one of: %s", name, ", ".join(COMMANDS))
         return 2
     if name == "run":
-        # First of all: process 1 of a container loses a request to stop that comes before this.
+        # Do this first: PID 1 of a container drops a stop signal that arrives earlier.
         signals.hold()
     else:
         os.environ.setdefault("PGOPTIONS", SESSIONS)

@@ -1,19 +1,19 @@
-"""What can be wrong with what the pod was given.
+"""Errors of the pod's programs.
 
 ``InstanceError``
-└── ``ConfigurationError``   a variable, a file or an installation; the message names it and the cure
+└── ``ConfigurationError``   an invalid variable, file or installation; the message names it and the fix
 """
 
 from __future__ import annotations
 
 
 class InstanceError(Exception):
-    """Ends the entry point or a helper program with its message and no traceback."""
+    """An error that exits the program with a message and no traceback."""
 
 
 class ConfigurationError(InstanceError):
-    """``subject`` (a variable, file or installation) is wrong; ``cure`` is what a person can do."""
+    """``subject`` (a variable, file or installation) is invalid. ``fix`` tells the user what to do."""
 
-    def __init__(self, subject: str, problem: str, cure: str) -> None:
-        super().__init__(f"{subject}: {problem}. {cure[:1].upper()}{cure[1:]}.")
+    def __init__(self, subject: str, problem: str, fix: str) -> None:
+        super().__init__(f"{subject}: {problem}. {fix[:1].upper()}{fix[1:]}.")
         self.subject = subject

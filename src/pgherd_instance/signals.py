@@ -1,9 +1,7 @@
-"""Signals are blocked and waited for, instead of handled.
+"""Signals are blocked and awaited instead of handled.
 
-Nothing can interrupt the code half-way then, and what comes before Patroni runs is not lost (process 1 of a container
-would drop a TERM that it has no handler for).
-
-How the supervisor's own programs begin.
+This way no signal interrupts the code, and none is lost before Patroni runs: PID 1 of a container would drop a SIGTERM
+that has no handler.
 """
 
 from __future__ import annotations
@@ -16,7 +14,7 @@ from collections.abc import Callable
 
 STOP = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGQUIT})
 ANEW = signal.SIGUSR1
-"""Asks the main program to end PostgreSQL in order and to start anew (``upgrade``)."""
+"""Asks the supervisor to shut PostgreSQL down cleanly and re-execute the main program (``upgrade``)."""
 WATCHED = STOP | {signal.SIGCHLD, signal.SIGHUP, ANEW}
 
 
@@ -30,19 +28,17 @@ _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def hold() -> None:
-    """Block those that are waited for. Who started this may ignore some of them (``nohup``), and what is ignored never
-    waits."""
+    """Block the awaited signals. Also reset them: one that the parent ignores (``nohup``) might never be pending."""
     signal.pthread_sigmask(signal.SIG_BLOCK, WATCHED)
     for number in WATCHED:
         signal.signal(number, signal.SIG_DFL)
 
 
 def wait(seconds: float) -> int | None:
-    """The number of the next signal, or None after so many seconds, or earlier, when this process was stopped
-    meanwhile.
+    """Return the next signal, or None after the timeout. May return None early if the process was suspended.
 
-    Python's ``signal.sigtimedwait`` returns a signal that nobody sent when the process was stopped for longer than the
-    time-out (seen with 3.11: a HUP), so the C library is asked itself.
+    This calls the C library directly. If the process is suspended past the timeout, Python's ``signal.sigtimedwait``
+    returns a signal that was never sent (SIGHUP in Python 3.11).
     """
     fraction, whole = math.modf(max(0.0, seconds))
     number = _LIBC.sigtimedwait(_SIGNALS, None, ctypes.byref(_Timespec(int(whole), int(fraction * 1e9))))
@@ -53,8 +49,7 @@ PR_SET_PDEATHSIG = 1
 
 
 def bound_to_this() -> Callable[[], None]:
-    """What a child does before its program: it hears signals, which are blocked here, and gets TERM when this process
-    dies."""
+    """Return a ``preexec_fn`` that unblocks the child's signals and has it terminated when this process dies."""
     libc = ctypes.CDLL(None, use_errno=True)
     parent = os.getpid()
 

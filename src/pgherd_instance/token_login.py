@@ -1,12 +1,11 @@
-"""People log in with a token of their company's instead of a password (``PAM_OAUTH2``, spec instance 1.4).
+"""Login with an OAuth2 token instead of a password (``PAM_OAUTH2``, spec instance 1.4).
 
-PostgreSQL asks PAM, whose module ``pam_exec`` starts this program with the role's name in ``PAM_USER`` and what was
-typed as the password on standard input.
+PostgreSQL calls PAM, and ``pam_exec`` runs this program with the role in ``PAM_USER`` and the token on standard input.
 
-Invariant: the login succeeds only if the provider says of this very token, over verified TLS, that it belongs to a
-person of this name and has all properties that are asked for. Everything else, no answer included, is a refusal.
+Invariant: a login succeeds only if the provider confirms, over verified TLS, that the token belongs to this user and
+has all required properties. Anything else, including a timeout, rejects the login.
 
-The token stands in no message. Why somebody was refused is written into PostgreSQL's own log.
+The reason for a rejection goes to PostgreSQL's log. No message contains the token.
 """
 
 from __future__ import annotations
@@ -27,41 +26,41 @@ auth required pam_exec.so expose_authtok quiet {program}
 account required pam_permit.so
 """
 AUTHORITIES = "SSL_CERT_FILE"
-"""Variable of the pod with the authorities that the provider's certificate is checked with; the system's without it."""
+"""Variable with the CA file for the provider's certificate. The default is the system's trust store."""
 PATIENCE = 5.0
 """Seconds for the provider's answer. PostgreSQL gives a client a minute to log in."""
 LARGEST_ANSWER = 64 * 1024
 
 
 class Refused(Exception):
-    """Why somebody may not log in."""
+    """The login is rejected. The message has the reason."""
 
 
 class _NoRedirects(HTTPRedirectHandler):
-    """A token is sent to nobody but the provider that is named."""
+    """Refuses redirects, so that the token reaches only the configured provider."""
 
     def redirect_request(self, *_: object) -> None:
         return None
 
 
 def pam_service(provider: str, variables: Mapping[str, str]) -> str:
-    """The text of PostgreSQL's PAM service. ``provider`` is what ``PAM_OAUTH2`` says."""
+    """Return PostgreSQL's PAM service file. ``provider`` is the value of ``PAM_OAUTH2``."""
     authorities = variables.get(AUTHORITIES)
     surroundings = f"/usr/bin/env {AUTHORITIES}={authorities} " if authorities else ""
     return SERVICE.format(program=f"{surroundings}{sys.executable} -I -m {__name__} {provider}")
 
 
 def check(user: str, token: str, provider: str, name_field: str, properties: Iterable[str] = ()) -> None:
-    """Ask the provider whose token this is.
+    """Validate the token with the provider. Raises Refused.
 
-    ``provider`` is an address to which the token is appended, ``name_field`` the field of the answer that holds the
-    person's name, and each of ``properties`` a ``field=value`` that has to be there. Raises Refused.
+    The token is appended to the URL ``provider``. The response must have the user's name in ``name_field``, and must
+    match each ``field=value`` in ``properties``.
     """
     if not user or not token:
         raise Refused("no name or no token was given")
     answer = _answer(provider + quote(token, safe=""))
     if answer.get(name_field) != user:
-        raise Refused("the token belongs to somebody else")
+        raise Refused("the token belongs to another user")
     for item in properties:
         field, _, value = item.partition("=")
         if str(answer.get(field)) != value:
@@ -75,11 +74,11 @@ def _answer(address: str) -> Mapping[str, Any]:
     except HTTPError as refusal:
         raise Refused(f"the provider does not accept the token (status {refusal.code})") from None
     except URLError as error:
-        raise Refused(f"the provider cannot be asked: {error.reason}") from None
+        raise Refused(f"the provider is unreachable: {error.reason}") from None
     except (OSError, ValueError) as error:
-        raise Refused(f"the provider gives no proper answer ({type(error).__name__})") from None
+        raise Refused(f"the provider sent an invalid response ({type(error).__name__})") from None
     if not isinstance(answer, dict):
-        raise Refused("the provider gives no proper answer (not an object)")
+        raise Refused("the provider sent an invalid response (not an object)")
     return answer
 
 
@@ -96,7 +95,7 @@ def main() -> int:
 
 
 def _tell(message: str) -> None:
-    """To the standard error of the server process that asked, which its log collector reads; ours leads nowhere."""
+    """Write to the calling backend's standard error, which the logging collector reads. Ours is discarded."""
     with suppress(OSError), Path(f"/proc/{os.getppid()}/fd/2").open("w") as log:
         log.write(f"{message}\n")
 

@@ -1,17 +1,16 @@
-"""Keeps clients waiting between two transactions while another member takes over.
+"""HTTP endpoint that pauses clients between transactions during a switchover.
 
 ::
 
-    GET  /                    a nonce, good for one request
-    POST /pause?seconds=15    let transactions end, keep new ones waiting; answers when all have ended, or at once
-                              with "busy" when some go on after PATIENCE
-    POST /resume              go on, as soon as the service leads to a server that takes writes
+    GET  /                    returns a nonce, valid for one request
+    POST /pause?seconds=15    queues new transactions; answers when the running ones have finished,
+                              or with "busy" after PATIENCE
+    POST /resume              resumes as soon as the server behind the Service accepts writes
 
-Invariant: the gate opens by itself after the seconds that were asked for. Whoever closed it may die: clients then wait
-a little longer, and never for ever.
+Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
 
-A request is signed with the password of the poolers' role: ``Authorization: HMAC-SHA256 <nonce> <digest>``, the digest
-over nonce, space and path with its query. So neither the password nor anything that could be sent again is on the wire.
+Requests are signed with the pooler role's password: ``Authorization: HMAC-SHA256 <nonce> <digest>``. The digest covers
+the nonce, a space, and the path with its query. So the password is never sent, and requests cannot be replayed.
 """
 
 from __future__ import annotations
@@ -28,21 +27,21 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 PORT = 8008
-"""In a pod of its own. Beside Patroni, which has that port, ``CONNECTION_POOLER_GATE_PORT`` names another."""
+"""Default port. In a pod where Patroni already uses it, ``CONNECTION_POOLER_GATE_PORT`` sets another."""
 LONGEST = 120.0
 PATIENCE = 5.0
-"""Seconds for transactions to end. Those that go on are cut off by whatever the gate was closed for."""
+"""Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
 EVERY = 0.05
 NO_CONNECTION = 2
-"""How psql ends when it did not reach PgBouncer, which may be busy. It may not stay closed for that."""
+"""Exit status of psql if it cannot connect. PgBouncer may just be busy, and must not stay paused."""
 WRITABLE = "SELECT NOT pg_catalog.pg_is_in_recovery()"
 
 
 @dataclass
 class Gate:
-    """``sockets`` are those of the PgBouncer processes: the user that runs them administers them there, at ``port``.
+    """Pauses and resumes the PgBouncer processes through their admin consoles at ``sockets`` and ``port``.
 
-    ``environment`` has ``PGHOST``, ``PGUSER`` and ``PGPASSWORD``, for a look at the server behind the service.
+    ``environment`` has ``PGHOST``, ``PGUSER`` and ``PGPASSWORD`` for checking the server behind the Service.
     """
 
     sockets: Sequence[str]
@@ -53,7 +52,7 @@ class Gate:
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def close(self, seconds: float) -> bool:
-        """Close it for that long at most; whether all transactions have ended."""
+        """Pause for at most ``seconds``. Return True if all transactions have finished."""
         with self._lock:
             if self._opens is not None:
                 self._opens.cancel()
@@ -70,7 +69,7 @@ class Gate:
         return True
 
     def open(self) -> None:
-        """Open it when a write would succeed, or its time is over."""
+        """Resume once the server accepts writes or the pause has expired."""
         while self._opens is not None and not self._is_writable():
             time.sleep(EVERY)
         self._go_on()
@@ -80,7 +79,7 @@ class Gate:
             if self._opens is not None:
                 self._opens.cancel()
                 self._opens = None
-                # A PAUSE that is late must not come after the RESUME: nobody would ever end it.
+                # A delayed PAUSE must not arrive after the RESUME, because nothing would undo it.
                 for process in self._closing:
                     process.kill()
                     process.wait()
@@ -98,7 +97,7 @@ class Gate:
 
 
 def answers(environment: Mapping[str, str]) -> bool:
-    """Whether the server behind the service lets the poolers' role in."""
+    """Return True if the pooler role can log in to the server behind the Service."""
     return _psql(environment, "-d", "postgres", "-c", "SELECT 1").communicate()[0].strip() == b"1"
 
 
@@ -109,7 +108,7 @@ def _psql(environment: Mapping[str, str], *arguments: str) -> subprocess.Popen[b
 
 
 def serve(gate: Gate, address: tuple[str, int], password: str) -> ThreadingHTTPServer:
-    """Listen in a thread of its own. Raises OSError when the port is taken."""
+    """Serve in a background thread. Raises OSError if the port is in use."""
 
     class Bound(_Handler):
         pass
@@ -125,7 +124,7 @@ class _Handler(BaseHTTPRequestHandler):
     gate: Gate
     password: bytes
     nonces: dict[str, float]
-    """Nonce → until when it is good."""
+    """Nonce → expiry time."""
 
     def do_GET(self) -> None:
         now = time.monotonic()
@@ -147,7 +146,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.gate.open()
             self._answer(200, "open")
         else:
-            self._answer(404, "there are /pause and /resume")
+            self._answer(404, "unknown path; use /pause or /resume")
 
     def _is_signed(self) -> bool:
         scheme, nonce, digest = (self.headers.get("Authorization", "") + "  ").split(" ")[:3]
@@ -162,9 +161,9 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Nothing: PgBouncer itself logs PAUSE and RESUME."""
+        """Log nothing: PgBouncer itself logs PAUSE and RESUME."""
 
 
 def sign(password: bytes, nonce: str, path: str) -> str:
-    """The digest of a request."""
+    """Return the digest of a request."""
     return hmac.new(password, f"{nonce} {path}".encode(), hashlib.sha256).hexdigest()

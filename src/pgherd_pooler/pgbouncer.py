@@ -1,22 +1,20 @@
-"""The pooler pod's main process: PgBouncer, configured from the environment (spec instance 4).
+"""Configures PgBouncer from the environment and supervises it (spec instance 4).
 
-Invariant: what a variable holds stays one value. Values of connection strings are quoted, names in SQL are, and what
-neither can hold is refused with the variable's name, before anything listens.
+Invariant: a variable cannot inject other settings. Connection string values and SQL names are quoted. A value that
+cannot be quoted is rejected, with the variable's name, before PgBouncer starts.
 
-* The configuration is written below the first folder that can be written, ``/dev/shm`` at last, which every container
-  has: the root file system may be read-only and the user anybody.
-* A changed certificate or user list is read again (HUP), without a client noticing.
-* It listens when the server behind the service answers, so a new pod gets no clients that it cannot serve; after
-  :data:`PATIENCE` in any case.
-* TERM waits until Services have forgotten this pod, then lets transactions end and closes all connections (PgBouncer's
-  own INT); the pod's grace period is the limit. A second TERM ends it at once.
-* A server that is gone without a word is noticed within about eleven seconds.
-* ``CONNECTION_POOLER_PROCESSES`` share one port, and pass each other the cancel requests that reached the wrong one.
-* The operator may have clients wait while the leadership moves (:mod:`pgherd_pooler.gate`).
+* The configuration goes to the first writable directory, because the root file system may be read-only and the user
+  arbitrary. The last resort is ``/dev/shm``, which every container has.
+* A changed certificate or user list is reloaded (SIGHUP) without affecting clients.
+* PgBouncer starts once the server answers, so a new pod gets no clients that it cannot serve. It starts anyway after
+  :data:`PATIENCE`.
+* SIGTERM waits until Services have dropped this pod, lets transactions finish, and closes all connections (PgBouncer's
+  SIGINT). The pod's grace period is the limit. A second SIGTERM stops it at once.
+* A server that vanishes silently is detected within about eleven seconds.
+* The ``CONNECTION_POOLER_PROCESSES`` share one port and forward cancel requests to each other.
+* The operator can pause clients during a switchover (:mod:`pgherd_pooler.gate`).
 
-Where pods are process trees without a mount namespace, the paths here lie below ``PGHERD_POD_ROOT``, as those of a
-database pod do (:mod:`pgherd_instance.config.paths`). The image has this file and the gate's alone, so it imports
-nothing else of the package.
+In a pod without a mount namespace, paths are resolved below ``PGHERD_POD_ROOT``, as in a database pod.
 """
 
 from __future__ import annotations
@@ -40,21 +38,21 @@ USER_LIST = "/etc/pgbouncer/userlist.txt"
 CLIENT_TLS = ("require", "prefer", "allow", "disable", "verify-ca", "verify-full")
 EXTRA = "CONNECTION_POOLER_EXTRA_"
 PATIENCE = 20
-"""Seconds to wait for the server before clients are let in; ``CONNECTION_POOLER_PATIENCE`` is another number."""
+"""Seconds to wait for the server before accepting clients. ``CONNECTION_POOLER_PATIENCE`` overrides it."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 ENDS = (signal.SIGTERM, signal.SIGINT)
 LOOK_AT_FILES = 10.0
 FORGOTTEN_AFTER, FORGOTTEN_AT_ONCE = 3.0, 0.2
-"""Seconds until Services lead nobody here any more, on a cluster and where the node itself is the only one."""
+"""Seconds until Services stop routing to this pod: on Kubernetes, and under localkube."""
 
 
 class SettingError(Exception):
-    """A variable cannot be used; the message names it and the cure."""
+    """A variable is invalid. The message names it and the fix."""
 
 
 @dataclass(frozen=True)
 class Files:
-    """``folder`` is this pod's own; ``ca`` is '' where clients' certificates are not asked for."""
+    """This pod's private directory and PgBouncer's input files. ``ca`` is '' without client certificates."""
 
     folder: Path
     user_list: str
@@ -63,7 +61,7 @@ class Files:
     ca: str
 
     def socket(self, process: int) -> str:
-        """Of the processes, counted from 1. It is abstract, because no path is too long for that."""
+        """Return the socket of a process, counted from 1. An abstract socket avoids the limit on path length."""
         return f"@{self.folder.name}-{process}"
 
     def watched(self) -> list[Path]:
@@ -71,7 +69,7 @@ class Files:
 
 
 def real(environment: Mapping[str, str], path: str) -> str:
-    """A path of the container on this machine; an empty one stays empty."""
+    """Resolve a container path on this machine. An empty path stays empty."""
     root = environment.get("PGHERD_POD_ROOT", "")
     return f"{root}{path}" if path else ""
 
@@ -98,10 +96,10 @@ def number(environment: Mapping[str, str], name: str, default: int) -> int:
 
 
 def one_of(environment: Mapping[str, str], name: str, *allowed: str) -> str:
-    """The first is the default."""
+    """Return the variable's value, which must be in ``allowed``. The first one is the default."""
     value = text(environment, name, allowed[0])
     if value not in allowed:
-        raise SettingError(f"{name}: {value} is none of {', '.join(allowed)}")
+        raise SettingError(f"{name}: {value} is not one of {', '.join(allowed)}")
     return value
 
 
@@ -110,8 +108,10 @@ def processes(environment: Mapping[str, str]) -> int:
 
 
 def whole_cpus(environment: Mapping[str, str], groups: Path = Path("/sys/fs/cgroup")) -> int:
-    """What the container's limit allows, because PgBouncer uses one CPU for each process. 1 without a limit, and where
-    the pod has no control group of its own."""
+    """Return the container's CPU limit in whole CPUs, since each PgBouncer process uses one.
+
+    Returns 1 if there is no limit or the pod has no cgroup of its own.
+    """
     if environment.get("PGHERD_POD_ROOT"):
         return 1
     for files in (("cpu.max",), ("cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us")):
@@ -128,7 +128,7 @@ def pool_mode(environment: Mapping[str, str]) -> str:
 
 
 def configuration(environment: Mapping[str, str], files: Files, process: int) -> str:
-    """``pgbouncer.ini`` of one process, counted from 1."""
+    """Return ``pgbouncer.ini`` of one process, counted from 1."""
     lines = [f"[{name}]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items())
              for name, settings in sections(environment, files, process)]  # fmt: skip
     return "\n".join(lines)
@@ -165,7 +165,7 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
         "listen_port": number(environment, "CONNECTION_POOLER_PORT", 5432),
         "admin_users": required(environment, "PGUSER"),
         "stats_users": text(environment, "INFRASTRUCTURE_ROLES"),
-        # It also takes clients whose secret is SCRAM.
+        # md5 also accepts SCRAM secrets.
         "auth_type": "md5",
         "auth_file": files.user_list,
         "auth_dbname": "postgres",
@@ -175,15 +175,15 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
         "log_connections": 0,
         "log_disconnections": 0,
         "max_prepared_statements": 200,
-        # Of each process; none of them may be 0, which would mean no limit or no pool.
+        # Limits per process. They must not round down to 0, which means no limit or no pool.
         "default_pool_size": max(1, size // together),
         "reserve_pool_size": reserve // together,
         "max_client_conn": max(1, number(environment, "CONNECTION_POOLER_MAX_CLIENT_CONN", 10000) // together),
         "max_db_connections": connections and max(1, connections // together),
         "idle_transaction_timeout": 600,
         "server_login_retry": 1,
-        # A query whose server's node has vanished ends after five seconds of silence and three questions; data that
-        # nobody confirms (milliseconds) as early.
+        # If the server's node vanishes, a query fails after five idle seconds and three probes. Unacknowledged data
+        # times out after the same period, given in milliseconds.
         "tcp_keepalive": 1,
         "tcp_keepidle": 5,
         "tcp_keepintvl": 2,
@@ -194,7 +194,7 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
 
 
 def tls(environment: Mapping[str, str], files: Files) -> dict[str, object]:
-    """Clients and server must speak TLS; whose certificate the server has is asked where its authority is given."""
+    """Return the TLS settings. Both sides require TLS by default. The server is verified if a CA is configured."""
     authority = real(environment, text(environment, "CONNECTION_POOLER_SERVER_CA_FILE"))
     return {
         "server_tls_sslmode": "verify-ca" if authority else "require",
@@ -208,11 +208,11 @@ def tls(environment: Mapping[str, str], files: Files) -> dict[str, object]:
 
 
 def extra(environment: Mapping[str, str]) -> dict[str, object]:
-    """``CONNECTION_POOLER_EXTRA_<NAME>`` is a setting of PgBouncer's; PgBouncer refuses what it does not know."""
+    """Return the settings from ``CONNECTION_POOLER_EXTRA_<NAME>``. PgBouncer itself rejects unknown ones."""
     names = [name for name in environment if name.startswith(EXTRA)]
     for name in names:
         if not re.fullmatch(r"[A-Z][A-Z0-9_]*", name.removeprefix(EXTRA)):
-            raise SettingError(f"{name}: after {EXTRA} there must be a setting of PgBouncer's, in capital letters")
+            raise SettingError(f"{name}: {EXTRA} must be followed by a PgBouncer setting in capital letters")
     return {name.removeprefix(EXTRA).lower(): text(environment, name) for name in sorted(names)}
 
 
@@ -224,7 +224,7 @@ def own_folder(environment: Mapping[str, str]) -> Path:
 
 
 def certificates(environment: Mapping[str, str], folder: Path) -> Files:
-    """Those of the cluster, or a pair that nobody has signed, so that the connection is encrypted at least."""
+    """Return the cluster's certificate, or create a self-signed one so that connections are at least encrypted."""
     user_list = real(environment, USER_LIST)
     certificate = real(environment, text(environment, "CONNECTION_POOLER_CLIENT_TLS_CRT"))
     if certificate:
@@ -250,7 +250,7 @@ def start(environment: Mapping[str, str], files: Files) -> list[subprocess.Popen
 
 
 def open_gate(environment: Mapping[str, str], files: Files) -> None:
-    """Listen for the operator, where clients can wait between transactions. Without it they lose their connections."""
+    """Start the gate if the pool mode allows pausing. Without it, a switchover disconnects clients."""
     password = environment.get("PGPASSWORD", "")
     if not password or pool_mode(environment) == "session":
         return
@@ -261,11 +261,11 @@ def open_gate(environment: Mapping[str, str], files: Files) -> None:
     try:
         gate.serve(gate.Gate(sockets, port, environment), address, password)
     except OSError as error:
-        sys.stderr.write(f"pooler: clients cannot wait for a switchover: port {address[1]}: {error}\n")
+        sys.stderr.write(f"pooler: cannot pause clients during a switchover: port {address[1]}: {error}\n")
 
 
 def await_server(environment: Mapping[str, str]) -> bool:
-    """Until it answers, or nobody wants to wait any longer; False when the pod shall end."""
+    """Wait until the server answers or the timeout expires. Return False after a stop signal."""
     deadline = time.monotonic() + number(environment, "CONNECTION_POOLER_PATIENCE", PATIENCE)
     while time.monotonic() < deadline and not gate.answers(environment):
         if signal.sigtimedwait(ENDS, 0.5):
@@ -274,8 +274,11 @@ def await_server(environment: Mapping[str, str]) -> bool:
 
 
 def supervise(children: list[subprocess.Popen[bytes]], files: Files, forgotten: float) -> int:
-    """Until all have ended; the status of the first that ended. One that ends by itself takes the others along, so that
-    the node starts the pod anew. ``forgotten``: seconds to go on as before when the end is asked for."""
+    """Wait for all processes, and return the exit status of the first one that exited.
+
+    If one exits, the others are stopped, so that the node restarts the container. After a stop signal they keep serving
+    for ``forgotten`` seconds.
+    """
     seen, stopping, status = versions(files), False, None
     while True:
         came = signal.sigtimedwait(SIGNALS, LOOK_AT_FILES)
@@ -305,7 +308,7 @@ def send(children: list[subprocess.Popen[bytes]], number: signal.Signals) -> Non
 
 
 def versions(files: Files) -> list[tuple[int, int] | None]:
-    """What tells a changed file; a Secret's files are links that are exchanged as a whole."""
+    """Return (inode, mtime) of each watched file. The files of a mounted Secret are replaced, not rewritten."""
     found: list[tuple[int, int] | None] = []
     for file in files.watched():
         try:

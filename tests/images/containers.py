@@ -1,6 +1,5 @@
-"""Containers of the built images, run by runc as a node's container engine would: with this machine's network, so that
-nothing has to be set up, and with files, users and capabilities of their own.
-"""
+"""Runs the built images with runc. Containers share the host network, but have their own files, users and
+capabilities."""
 
 from __future__ import annotations
 
@@ -28,7 +27,7 @@ USUAL_CAPABILITIES = (
 
 
 def run(*words: str | Path, **options: Any) -> str:
-    """What it prints; CalledProcessError if it fails, with its words."""
+    """Return the command's output. Raises CalledProcessError, with the output, if it fails."""
     made = subprocess.run([*map(str, words)], capture_output=True, text=True, timeout=PATIENCE, **options)
     if made.returncode:
         error = subprocess.CalledProcessError(made.returncode, words, made.stdout, made.stderr)
@@ -46,17 +45,17 @@ def image_name(name: str) -> str:
 
 
 def missing(name: str) -> str:
-    """Why containers of this image cannot run here, with the cure; empty when they can."""
+    """Why containers of this image cannot run here, with the fix; empty when they can."""
     if os.geteuid() != 0:
         return "containers need root here: run as root"
     lacking = [program for program in ("buildah", "runc") if shutil.which(program) is None]
     if lacking:
         return f"no {' and no '.join(lacking)}: apt-get install {' '.join(lacking)}"
     found = subprocess.run(["buildah", "inspect", "--type", "image", image_name(name)], capture_output=True)
-    return f"no image {image_name(name)}: {cure(name)}" if found.returncode else ""
+    return f"no image {image_name(name)}: {fix(name)}" if found.returncode else ""
 
 
-def cure(name: str) -> str:
+def fix(name: str) -> str:
     image, _, source = name.partition("-")
     return f"POSTGRESQL_SOURCE={source} images/build.sh {image}" if source else "make images"
 
@@ -72,7 +71,7 @@ def mounted(name: str) -> Iterator[Path]:
 
 
 def outdated(root: Path, name: str) -> str:
-    """Why the image was not built from this checkout, with the cure; empty when it was."""
+    """Why the image was not built from this checkout, with the fix; empty when it was."""
     image = name.partition("-")[0]
     pooler = (ROOT / "src/pgherd_pooler").glob("*.py") if image == "pooler" else ()
     pairs = {file: root / "usr/lib/pgherd/pgherd_pooler" / file.name for file in pooler}
@@ -87,7 +86,7 @@ def outdated(root: Path, name: str) -> str:
         return ""
     for ours, theirs in pairs.items():
         if not theirs.is_file() or theirs.read_bytes() != ours.read_bytes():
-            return f"the image {name} is older than {ours.relative_to(ROOT)}: {cure(name)}"
+            return f"the image {name} is older than {ours.relative_to(ROOT)}: {fix(name)}"
     return ""
 
 

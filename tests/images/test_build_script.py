@@ -1,4 +1,4 @@
-"""What `make images` does on a machine without the programs that it needs."""
+"""`make images` on a machine that lacks the required tools."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from images.containers import ROOT
 
 @pytest.mark.parametrize(
     ("user", "message"),
-    [("0", "installing buildah mmdebstrap with apt-get"), ("1000", "Cure: apt-get install buildah mmdebstrap")],
-    ids=["root", "anybody"],
+    [("0", "installing buildah mmdebstrap with apt-get"), ("1000", "To fix: apt-get install buildah mmdebstrap")],
+    ids=["root", "unprivileged"],
 )
 def test_missing_packages_are_installed_or_named(tmp_path: Path, user: str, message: str) -> None:
     """As `make kubernetes` does it. This apt-get cannot install anything."""

@@ -1,4 +1,4 @@
-"""What the database image offers can be created, does what the contract says, and is what the documentation says."""
+"""The database image's extensions can be created, behave as in Spilo, and match the documentation."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_the_contracts_libraries_are_preloaded_where_they_are(server: Container,
 
 @pytest.fixture
 def owner(server: Container) -> Iterator[str]:
-    """A database with an owner who is nobody else; its name is the role's."""
+    """Create a database with its own owner of the same name."""
     sql(server, "CREATE ROLE owner LOGIN", "CREATE DATABASE owner OWNER owner")
     yield "owner"
     sql(server, "DROP DATABASE owner WITH (FORCE)", "DROP ROLE owner")

@@ -1,4 +1,4 @@
-"""The pooler's image before a real PostgreSQL: as anybody, with a read-only root and nothing that it may gain."""
+"""The pooler image in front of a real PostgreSQL: as any user, with a read-only root and no privilege escalation."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from images.containers import Container, Security, run
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
 ENTRYPOINT = ("/usr/bin/tini", "--", "/bin/sh", "/entrypoint.sh")
-ANYBODY = Security(user=54321, group=54321, read_only=True, may_gain=False)
+RESTRICTED = Security(user=54321, group=54321, read_only=True, may_gain=False)
 PASSWORD = "an 'odd' password"
 SETUP = (
     "CREATE ROLE \"the 'pooler'\" LOGIN PASSWORD 'of the pooler'",
@@ -71,7 +71,7 @@ def start(server: Server, pooler_root: Path, tmp_path: Path) -> Iterator[Start]:
             **more,
         }
         mounted = {"/etc/pgbouncer/userlist.txt": users, **mounts}
-        made.append(Container(pooler_root, tmp_path / f"pod{len(made)}", ANYBODY, environment, mounted))
+        made.append(Container(pooler_root, tmp_path / f"pod{len(made)}", RESTRICTED, environment, mounted))
         made[-1].start(*ENTRYPOINT)
         return made[-1], port
 
@@ -185,7 +185,7 @@ def shown(port: int) -> str:
 def test_a_setting_that_cannot_be_is_named(start: Start) -> None:
     container, _ = start(CONNECTION_POOLER_MODE="sometimes")
     assert container.ended() == 1
-    assert "CONNECTION_POOLER_MODE: sometimes is none of transaction, session" in container.log.read_text()
+    assert "CONNECTION_POOLER_MODE: sometimes is not one of transaction, session" in container.log.read_text()
     container, _ = start(CONNECTION_POOLER_EXTRA_NO_SUCH_SETTING="1")
     assert container.ended() != 0
     assert "no_such_setting" in container.log.read_text()

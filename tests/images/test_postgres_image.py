@@ -1,6 +1,6 @@
-"""The database image as Kubernetes runs it: with nothing that a restricted pod lacks, and from root as the reference.
+"""The database image in a restricted pod, and started as root like Spilo.
 
-A whole pod each time: our runtime, Patroni, PostgreSQL, in a container of the built image.
+Each test runs the pod runtime, Patroni and PostgreSQL in a container of the built image.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ def test_any_user_id_where_the_root_can_be_written(
 ) -> None:
     """As on OpenShift, where the group is 0, or with spiloRunAsUser alone; nothing is mounted at /run."""
     for_group(volume, 4711)
-    anybody = Security(user=1000700, group=group, groups=(4711,), may_gain=False)
-    with mounted(postgres_image) as own, pod(api, own, tmp_path / "pod", anybody, volume) as container:
+    any_user = Security(user=1000700, group=group, groups=(4711,), may_gain=False)
+    with mounted(postgres_image) as own, pod(api, own, tmp_path / "pod", any_user, volume) as container:
         container.start(*ENTRYPOINT)
         lives(container)
         assert container.exec("whoami") == "postgres"
@@ -101,7 +101,7 @@ def test_data_of_another_user_is_not_touched_and_named(
     with pod(api, postgres_root, tmp_path / "pod", RESTRICTED, volume) as container:
         container.start(*ENTRYPOINT)
         assert container.ended() != 0
-        assert "belongs to user 101, and the pod runs as user 10001" in container.log.read_text()
+        assert "belongs to user 101, but the pod runs as user 10001" in container.log.read_text()
 
 
 def test_a_second_member_follows_the_first(api: ApiServer, postgres_root: Path, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""What the programs of the database image's build decide, without building it."""
+"""The build scripts of the database image, tested without a build."""
 
 from __future__ import annotations
 

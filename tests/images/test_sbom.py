@@ -1,4 +1,4 @@
-"""The list of what an image holds: legal CycloneDX, and complete."""
+"""An image's bill of materials is valid CycloneDX and complete."""
 
 from __future__ import annotations
 

@@ -50,7 +50,7 @@ def server(api: ApiServer, with_pam: Path, provider: Provider, tmp_path: Path) -
 
 
 def refusal(container: Container, role: str, token: str) -> str:
-    """What psql says; empty when it comes in and is who it says."""
+    """Return psql's error, or '' if it logs in as the expected role."""
     host = container.environment["POD_IP"]
     address = f"host={host} user={role} dbname=postgres sslmode=require"
     command = ("env", f"PGPASSWORD={token}", "psql", "-XAtq", address, "-c", "SELECT session_user")

@@ -1,4 +1,4 @@
-"""The environments of the specification's worked examples, and a machine like the reference image."""
+"""The environments of the specification's worked examples, and a machine like Spilo."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def machine(memory_mb: int = 500, data_version: str = "", **changes: object) -> 
 
 
 def common(scope: str, namespace: str, address: str, version: str) -> dict[str, str]:
-    """What every example has; service discovery variables are what Kubernetes adds to each pod."""
+    """Variables common to all examples, including those that Kubernetes adds for service discovery."""
     return {
         "SCOPE": scope,
         "PGROOT": "/home/postgres/pgdata/pgroot",

@@ -1,4 +1,4 @@
-"""A way to a server that can be closed: whoever is connected through it loses that, and nobody else gets in."""
+"""A TCP proxy that can be closed, which drops its connections and refuses new ones."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ HOST = "127.0.0.1"
 
 
 class Gate:
-    """Of one event loop; ``port`` is its own, once it was opened, and stays."""
+    """Belongs to one event loop. ``port`` is assigned when it first opens and never changes."""
 
     def __init__(self, server: int) -> None:
         self.port = 0

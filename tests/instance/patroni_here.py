@@ -1,5 +1,4 @@
-"""Patroni's code in the process of the tests. Its import takes the rights of others from every file that is made later
-(``patroni.file_perm``), so they are given back here."""
+"""Imports Patroni into the test process, and restores the umask that ``patroni.file_perm`` changes on import."""
 
 from __future__ import annotations
 

@@ -161,11 +161,11 @@ class Pod:
             return {}
 
     def configure(self, patch: Mapping[str, Any]) -> None:
-        """Change Patroni's dynamic configuration, as somebody in the pod."""
+        """Change Patroni's dynamic configuration from inside the pod."""
         assert self.steer("PATCH", "/config", patch, source=self.address) == 200
 
     def steer(self, method: str, path: str, body: Mapping[str, Any], source: str = "", password: str = "") -> int:
-        """How Patroni answers somebody who connects from that address."""
+        """Return Patroni's response to a client at that address."""
         connection = http.client.HTTPConnection(self.address, 8008, timeout=30, source_address=(source, 0))
         login = base64.b64encode(f"pgherd:{password}".encode()).decode()
         headers = {"Authorization": f"Basic {login}"} if password else {}
@@ -216,8 +216,10 @@ class Pod:
 
 
 def reap(pids: Iterable[int]) -> bool:
-    """As the first process of a machine does with orphans, which are ours if this process is a sub-reaper (end-to-end
-    tests make it one). Patroni takes a postmaster that is a zombie for one that runs: it waits for its end for ever."""
+    """Reap orphans as init does. They are our children if an end-to-end test made this process a subreaper.
+
+    Patroni treats a zombie postmaster as running and would wait for it forever.
+    """
     for pid in pids:
         with contextlib.suppress(ChildProcessError):
             os.waitpid(pid, os.WNOHANG)

@@ -103,7 +103,7 @@ def test_a_replica_comes_from_the_archive_where_that_is_cheaper() -> None:
 
     assert reason(300 << 20) == ""
     assert "400 MB of WAL were written since" in reason(400 << 20)
-    assert "is of the cluster 7720170718221850287, the leader is 5" in reason(0, 5)
+    assert "has system identifier 7720170718221850287, not 5" in reason(0, 5)
 
 
 def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

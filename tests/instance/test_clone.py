@@ -48,8 +48,8 @@ def options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
 @pytest.mark.parametrize(
     ("time", "message"),
     [
-        ("2026-12-17T07:25:22+00:00", r'this pod lacks PostgreSQL 17, which the source has\. Set it to "17" for the'),
-        ("2026-12-17T07:25:22", "is no time with a zone"),
+        ("2026-12-17T07:25:22+00:00", r'this pod lacks PostgreSQL 17, which the source runs\. Set it to "17" for the'),
+        ("2026-12-17T07:25:22", "is not a timestamp with a time zone"),
         (
             "2026-12-17T07:00:00Z",
             r"no backup was finished before .*; the nearest possible target is 2026-12-17 07:25:20",
@@ -69,7 +69,7 @@ def installed(pod: Pod, majors: Iterable[int]) -> None:
 
 @pytest.fixture
 def bad_store() -> Iterator[Mapping[str, str]]:
-    """What names the archive as a clone's source, in a store where each request fails when it comes first."""
+    """Return the variables of a clone's source archive, in a store that fails the first attempt of each request."""
     with Servers() as servers:
         variables = servers.variables("s3", "source")
         store = open_store(variables)
@@ -119,7 +119,7 @@ def test_a_running_server_becomes_a_cluster_of_18(pods: Pods) -> None:
 @pytest.mark.long
 @pytest.mark.cluster
 def test_a_pod_dies_while_it_copies_the_first_data(pods: Pods) -> None:
-    """A clone, and a standby cluster with its replica: each begins anew when it is back."""
+    """A clone, and a standby cluster with its replica: each starts over after a restart."""
     source = pods.make("origin-0", 18)
     source.start()
     wait("the source leads", source.is_primary, source)

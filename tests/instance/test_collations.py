@@ -1,4 +1,4 @@
-"""An index that another version of its collation built is in the wrong order: it is found and built anew."""
+"""An index that is out of order after a collation change is found and rebuilt."""
 
 from __future__ import annotations
 

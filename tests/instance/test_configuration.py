@@ -1,4 +1,4 @@
-"""The environment contract → patroni.yml, against files written from the specification by hand."""
+"""The generated patroni.yml matches golden files derived from the specification."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_what_is_not_handled_is_said_and_no_secret_with_it() -> None:
         parse({**B, "WAL_S3_BUCKET": "", "WALG_SSH_PREFIX": "ssh://host/x", "CRONTAB": "x"}), machine()
     ).notes
     assert any(note.startswith("nothing is archived or backed up: WALG_SSH_PREFIX") for note in notes)
-    assert any(note.startswith("CRONTAB: extra cron jobs is not handled") for note in notes)
+    assert any(note.startswith("CRONTAB: running extra cron jobs is not supported") for note in notes)
     assert not any("secret-key" in note or "superuser-password" in note for note in notes)
     assert configure(parse(A), machine()).notes == []
 
@@ -110,7 +110,7 @@ def test_a_server_that_can_wait_for_ever_for_its_summaries_makes_none(
     installed = {major: Installation(f"/usr/lib/postgresql/{major}/bin", environments.LIBRARIES, pam=True, minor=minor)}
     configured = configure(parse({**B, "PGVERSION": major}), machine(installations=installed))
     assert configured.patroni["postgresql"]["parameters"].get("summarize_wal") == summaries
-    assert any(note.startswith("base backups are full ones") for note in configured.notes) == (summaries == "off")
+    assert any(note.startswith("incremental backups are disabled") for note in configured.notes) == (summaries == "off")
 
 
 def test_another_operator_steers_patroni_where_it_is_let() -> None:
@@ -203,7 +203,7 @@ def test_generating_is_pure() -> None:
         ({"SPILO_CONFIGURATION": "{secret: 'x"}, "SPILO_CONFIGURATION: is neither YAML nor JSON"),
         ({"PGPORT": "eleven"}, "PGPORT: 'eleven' is not a port"),
         ({"KUBERNETES_LABELS": "application=spilo"}, "KUBERNETES_LABELS: is not a JSON map"),
-        ({"PAM_OAUTH2": "http://x y"}, "PAM_OAUTH2: needs an https address"),
+        ({"PAM_OAUTH2": "http://x y"}, "PAM_OAUTH2: needs an https URL"),
         ({"CLONE_METHOD": "CLONE_WITH_MAGIC"}, "CLONE_METHOD: 'CLONE_WITH_MAGIC' is unknown"),
         ({"CLONE_METHOD": "CLONE_WITH_BASEBACKUP"}, "CLONE_SCOPE: is missing"),
         ({"HOSTNAME": ""}, "HOSTNAME: is empty"),

@@ -1,4 +1,4 @@
-"""What a member tells of the data that it copies."""
+"""A member publishes the progress of its copy."""
 
 from __future__ import annotations
 

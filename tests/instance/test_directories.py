@@ -1,4 +1,4 @@
-"""What becomes of the folders beside the data when a process dies between two steps."""
+"""The staging directories recover from a crash between two steps."""
 
 from __future__ import annotations
 

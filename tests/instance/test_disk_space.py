@@ -1,4 +1,4 @@
-"""A volume that fills: the database reads only before nothing is left, and takes writes again when there is room."""
+"""The database becomes read-only before its volume is full, and accepts writes again when space is freed."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def limited(pods: Pods, request: pytest.FixtureRequest) -> Iterator[Pod]:
 
 
 def write(pod: Pod, *begin: str) -> str:
-    """What PostgreSQL says against a write; empty when it takes it."""
+    """Return PostgreSQL's error for a write, or '' if it succeeds."""
     try:
         pod.sql("\\set ON_ERROR_STOP on", *begin, "CREATE TABLE IF NOT EXISTS written ()")
     except subprocess.CalledProcessError as refused:
@@ -104,7 +104,7 @@ def fill(pod: Pod, leaving: int) -> Path:
 
 
 def said(pod: Pod) -> dict[str, Any]:
-    """What others hear of the volume."""
+    """Return the volume status that the member publishes."""
     members = pod.patroni("cluster").get("members") or [{}]
     return dict(members[0].get("tags", {}).get("volume", {}))
 
@@ -135,7 +135,7 @@ def test_a_full_volume_makes_the_database_read_only(limited: Pod) -> None:
     endless = ("BEGIN READ WRITE", "SELECT pg_current_xact_id()", "SELECT pg_sleep(3600)")
     writer = pod.begin("psql", "-X", *(word for text in endless for word in ("-c", text)))
     writers = "SELECT count(*) FROM pg_stat_activity WHERE backend_xid IS NOT NULL"
-    wait("somebody writes", lambda: pod.sql(writers) == "1", pod)
+    wait("a client writes", lambda: pod.sql(writers) == "1", pod)
     fill(pod, 10 * MEBIBYTE)
     wait("who writes on and on is ended", lambda: writer.poll() is not None, pod)
 

@@ -28,4 +28,4 @@ def test_a_primary_that_is_stopped_while_nobody_streams(pods: Pods) -> None:
 
     primary.signal(signal.SIGTERM)
     wait("a replica that streams takes over at once", replica.is_primary, replica)
-    assert "the leader key stays" not in primary.log().rpartition("promoted self to leader")[2]
+    assert "keeping the leader key" not in primary.log().rpartition("promoted self to leader")[2]

@@ -1,4 +1,4 @@
-"""Where a dump is read from, and which dumps have had their time. A whole one is in ``tests/e2e``."""
+"""Source selection and retention of dumps. Complete dumps are tested in ``tests/e2e``."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_a_dump_that_fails_leaves_nothing(storage: Storage, tmp_path: Path, monk
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
-    with pytest.raises(InstanceError, match="ended with status 1"):
+    with pytest.raises(InstanceError, match="exited with status 1"):
         dump_files.whole("nowhere", open_store(storage.variables("path")), 1)
     assert storage.objects == {}
     assert storage.uploads == {}

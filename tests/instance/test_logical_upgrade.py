@@ -1,4 +1,4 @@
-"""The new version follows beside the living one, and takes over with every row."""
+"""The new version replicates from the running one, and takes over with every row."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
     is_sound(first, TARGET)
     assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'written'") == "1"
     wait("the replica follows", lambda: follows(second, TARGET), *made)
-    assert "its data are here already" in second.log()
+    assert "switching to the local copy" in second.log()
     wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
 
     wait("the former version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
@@ -162,7 +162,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
 
 
 def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
-    """While it works nobody changes a definition; afterwards everybody can, and no slot keeps WAL."""
+    """DDL is rejected during the preparation. Afterwards it works again, and no slot retains WAL."""
     (pod,) = cluster(pods, "dies", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
     pod.sql("DROP TABLE scratch")
     conninfo = f"host={pod.address} user=postgres dbname=postgres"
@@ -174,7 +174,7 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
         wait("it waits", lambda: pod.sql("SELECT count(*) FROM pg_event_trigger") == "2", pod)
         with pytest.raises(subprocess.CalledProcessError) as refusal:
             pod.sql("CREATE TABLE more (id int)")
-        assert "no definition can be changed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr
+        assert "DDL is not allowed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr
         pod.sql("CREATE TEMP TABLE mine AS SELECT 1; DROP TABLE mine")
         for pid in postmaster.children(preparation.pid):
             os.kill(pid, signal.SIGKILL)
@@ -191,11 +191,11 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
 @pytest.mark.parametrize(
     ("made", "complaint"),
     [
-        ("CREATE DATABASE later", "the database later was made meanwhile"),
-        ("SELECT lo_from_bytea(0, 'content')", "large objects were made meanwhile in database postgres"),
+        ("CREATE DATABASE later", "database later was created during the upgrade"),
+        ("SELECT lo_from_bytea(0, 'content')", "large objects were created in database postgres"),
         (
             "BEGIN; INSERT INTO before VALUES (0, 'promised'); PREPARE TRANSACTION 'one'",
-            "the transaction one is prepared, and only the former version can commit it",
+            "transaction one is prepared, and only the previous version can commit it",
         ),
     ],
 )

@@ -1,4 +1,4 @@
-"""What is found on the machine, and what is made on it."""
+"""Inspection of the machine, and the files that a pod creates on it."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ def test_a_socket_folder_of_somebody_else_is_not_used(tmp_path: Path, monkeypatc
     trap.mkdir()
     sockets.parent.mkdir()
     sockets.symlink_to(trap)
-    with pytest.raises(ConfigurationError, match="belongs to somebody else"):
+    with pytest.raises(ConfigurationError, match="belongs to another user"):
         layout.make_socket_folder(environment)
     sockets.unlink()
     promised = environment.paths.run_dir / "postgresql"

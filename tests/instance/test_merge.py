@@ -64,8 +64,6 @@ def test_a_locale_that_was_asked_for_is_never_replaced() -> None:
     asked = {"SPILO_CONFIGURATION": '{"bootstrap": {"initdb": {"locale": "de_DE.UTF-8"}}}'}
     chosen, notes = options(asked, {"C.UTF-8"}, 18)
     assert {"locale": "de_DE.UTF-8"} in chosen
-    assert notes == [
-        "initdb: the locale de_DE.UTF-8 is not installed, so no new cluster can be made with it; install it"
-    ]
+    assert notes == ["initdb: the locale de_DE.UTF-8 is not installed, so a new cluster cannot use it; install it"]
     assert options({"INITDB_LOCALE": "fr_FR"}, {"C.UTF-8"}, 18)[0][1] == {"locale": "fr_FR.UTF-8"}
     assert "de_DE.UTF-8" in candidates(parse({**A, **asked}))

@@ -1,4 +1,4 @@
-"""When a member's WAL counts as lost: the pages are those of real segments, as far as anybody reads them."""
+"""Detection of missing WAL, on segments with realistic page headers."""
 
 from __future__ import annotations
 
@@ -61,6 +61,6 @@ def segment(wal: Path, name: str, *, holds: int, full: bool = False) -> None:
 )
 def test_what_is_missing(tmp_path: Path, oldest: str, full: bool, archive: set[str] | None, missing: str) -> None:
     segment(tmp_path, THIRD, holds=3, full=full)
-    segment(tmp_path, FIFTH, holds=1)  # made beforehand out of an old one
+    segment(tmp_path, FIFTH, holds=1)  # a recycled segment
     is_archived = archive.__contains__ if archive is not None else None
     assert missing_wal(tmp_path, CONTROL, Leader(oldest, LATEST), is_archived) == missing

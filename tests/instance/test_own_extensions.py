@@ -1,4 +1,4 @@
-"""Extensions that the pod made are dropped for a version that lacks them, unless somebody uses them."""
+"""Extensions that the pod created are dropped for a version that lacks them, unless they are in use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What people are told when ``pg_upgrade`` refuses."""
+"""The error message when ``pg_upgrade`` fails."""
 
 from __future__ import annotations
 

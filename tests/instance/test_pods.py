@@ -117,7 +117,7 @@ def test_the_life_of_a_cluster(pods: Pods, major: int, mode: str) -> None:
 
 
 def check_kubernetes(pods: Pods, primary: Pod, replica: Pod, mode: str) -> None:
-    """What Patroni keeps there, and that a person in the pod finds it without arguments."""
+    """Patroni's state is in the API, and tools in the pod find it without arguments."""
     wait("role labels", lambda: (role_label(pods, primary), role_label(pods, replica)) == ("master", "replica"))
     scope = primary.name.rpartition("-")[0]
     leader = pods.api.call("GET", f"endpoints/{scope}" if mode == "endpoints" else f"configmaps/{scope}-leader")
@@ -283,7 +283,7 @@ def test_a_clone_that_cannot_be_made_is_refused(pods: Pods) -> None:
         "clone-0", 18, CLONE_SCOPE="other", CLONE_METHOD="CLONE_WITH_WALG", KUBERNETES_USE_CONFIGMAPS="true"
     )
     pod.start()
-    wait("the refusal", lambda: "the clone cannot be made" in pod.log(), pod, lives=False)
+    wait("the refusal", lambda: "cannot create the clone" in pod.log(), pod, lives=False)
     assert pod.ended() != 0
     assert pod.processes() == set()
     assert not (pod.data / "PG_VERSION").exists()
@@ -296,7 +296,7 @@ def test_a_fault_is_one_line_without_a_traceback(pods: Pods) -> None:
     assert (
         pod.log()
         .splitlines()[-1]
-        .endswith("PGVERSION: needs PostgreSQL 13, which is not installed. Installed are 18; use one of them.")
+        .endswith("PGVERSION: needs PostgreSQL 13, which is not installed. Use an installed version: 18.")
     )
     assert "Traceback" not in pod.log()
 
@@ -334,7 +334,7 @@ def test_a_pod_waits_for_the_end_of_another_one_on_its_volume(pods: Pods) -> Non
     former, postmaster = pod.process, (pod.data / "postmaster.pid").read_text()
     assert former is not None
     pod.start()
-    wait("the new one waits", lambda: "waiting for the end of another pod" in pod.log(), pod)
+    wait("the new one waits", lambda: "waiting for another pod" in pod.log(), pod)
     assert (pod.data / "postmaster.pid").read_text() == postmaster
     former.terminate()
     assert former.wait(PATIENCE) == 0

@@ -1,4 +1,4 @@
-"""A real PgBouncer before a real PostgreSQL: clients wait between transactions, and go on by themselves in the end."""
+"""A real PgBouncer in front of PostgreSQL: clients are paused between transactions, and always resume."""
 
 from __future__ import annotations
 
@@ -151,7 +151,7 @@ def test_clients_wait_while_it_is_closed_and_none_is_refused(pooler: int) -> Non
 
 
 def test_it_opens_by_itself(pooler: int) -> None:
-    """Whoever closed it has died."""
+    """The caller that closed the gate has died."""
     assert ask("/pause?seconds=1") == "paused"
     thread, answers = waiting(pooler)
     thread.join(60)
@@ -189,7 +189,7 @@ def test_a_pooler_that_does_not_answer_is_told_again_to_go_on(pod: tuple[int, in
         opening.start()
         deadline = time.monotonic() + 120
         while len(asked_by) <= len(bouncers):  # one for each of them is the first try
-            assert time.monotonic() < deadline, "nobody asked a second time"
+            assert time.monotonic() < deadline, "there was no second attempt"
             asked_by |= children(main, "RESUME")
             time.sleep(0.01)
     finally:

@@ -66,7 +66,7 @@ def test_admin_is_reset_to_what_it_may(server: Server) -> None:
 
 
 def test_the_owner_of_a_database_does_not_become_a_superuser(server: Server) -> None:
-    """He makes the schema first, so a function in it is his, which ours call as a superuser."""
+    """A user who creates the schema first could own a function that ours call as superuser."""
     post_init.run(PEOPLE, conninfo(server))
     rows(server, "CREATE ROLE mallory IN ROLE admin")
     rows(server, "CREATE DATABASE trap TEMPLATE template0 OWNER mallory")

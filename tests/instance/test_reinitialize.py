@@ -1,4 +1,4 @@
-"""Members whose data cannot follow the leader are copied anew, and only when there is room."""
+"""Members that cannot follow the leader are reinitialized, but only if there is enough disk space."""
 
 from __future__ import annotations
 
@@ -55,12 +55,12 @@ def test_two_promotions_that_did_not_know_of_each_other(pods: Pods, parents: str
     rows = "SELECT string_agg(name, ',' ORDER BY name) FROM rows"
     assert first.sql(rows) == ("first,later" if parents == "different" else "later")
     wait("both have the same rows", lambda: second.sql(rows) == first.sql(rows), first, second)
-    reason = "another parent" if parents == "different" else "the last checkpoint here is ahead"
+    reason = "different parent" if parents == "different" else "the last local checkpoint is ahead"
     assert reason in second.log()
 
 
 def waits_for_copy(pod: Pod) -> str:
-    """What the member tells the others; it answers for itself though its PostgreSQL does not run."""
+    """Return the member's published state, which is available even while its PostgreSQL is down."""
     members = pod.patroni("cluster").get("members", [])
     tags = {member["name"]: member.get("tags", {}) for member in members}
     return str(tags.get(pod.name, {}).get("waits_for_copy"))
@@ -80,8 +80,7 @@ def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
 
 
 def test_a_folder_that_pg_rewind_cannot_mend(pods: Pods) -> None:
-    """The WAL that it needs is gone, as on a primary that was away for long. It is copied anew when there is room for
-    the leader's data, and kept until then."""
+    """The required WAL is gone, as after a long outage. The data is kept until a copy of the leader fits."""
     first, second = (pods.make(f"torn-{number}", 18, KUBERNETES_USE_CONFIGMAPS="true") for number in (0, 1))
     volume = first.root / "home/postgres/pgdata"
     with small_disk(volume, 400) as small:
@@ -105,7 +104,7 @@ def test_a_folder_that_pg_rewind_cannot_mend(pods: Pods) -> None:
                 filler.write(bytes(shutil.disk_usage(volume).free - (48 << 20)))
         first.start()
         if small:
-            wait("the first waits for room", lambda: "it needs" in waits_for_copy(first), first, second)
+            wait("the first waits for room", lambda: "a new copy needs" in waits_for_copy(first), first, second)
             assert (first.data / "PG_VERSION").exists()
             (volume / "filler").unlink()
         wait("the first streams", first.is_streaming, first, second)

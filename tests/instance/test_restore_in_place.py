@@ -1,4 +1,4 @@
-"""Clusters that return to a moment of their past in place: with a replica, back again, with a death at each phase."""
+"""In-place restores: with a replica, undone again, and with a crash in each phase."""
 
 from __future__ import annotations
 

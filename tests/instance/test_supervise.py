@@ -1,4 +1,4 @@
-"""The process above Patroni, with small programs in Patroni's place and a real PostgreSQL beside them."""
+"""The supervisor, with small programs in place of Patroni and a real PostgreSQL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Patroni ends when it is told to, whatever it was doing at that moment."""
+"""Patroni exits on SIGTERM, whatever it is doing."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from queue import Queue
 from threading import Thread
 
 TRIES = 500
-"""Of Patroni's own handler about every eighth leaves the lock taken."""
+"""With Patroni's own handler, about one signal in eight leaves the lock held."""
 
 
 def test_no_lock_stays_taken() -> None:

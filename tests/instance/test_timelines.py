@@ -1,4 +1,4 @@
-"""New data in an archive folder that has the WAL of others."""
+"""New data whose archive contains unrelated WAL."""
 
 from __future__ import annotations
 

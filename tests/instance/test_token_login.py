@@ -23,7 +23,7 @@ def provider(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Provider]:
 
 
 def login(user: str, token: str, configuration: str, authorities: Path | None) -> tuple[bool, str]:
-    """Whether it succeeds, and what PostgreSQL's log gets: here, the standard error of this shell."""
+    """Return the success of the login, and the text for PostgreSQL's log (here the shell's standard error)."""
     program = [sys.executable, "-m", "pgherd_instance.token_login", *configuration.split()]
     variables = {"PAM_USER": user, "PATH": os.environ["PATH"]}
     if authorities is not None:
@@ -45,7 +45,7 @@ def test_the_token_of_an_employee_opens_the_door(provider: Provider) -> None:
 @pytest.mark.parametrize(
     ("user", "token", "reason"),
     [
-        ("postgres", TOKEN, "the token belongs to somebody else"),
+        ("postgres", TOKEN, "the token belongs to another user"),
         ("mira", "a program's", "the token's realm is not /employees"),
         ("mira", "guessed", "the provider does not accept the token (status 400)"),
         ("mira", "", "no name or no token was given"),

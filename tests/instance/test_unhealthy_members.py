@@ -1,4 +1,4 @@
-"""Members that come back sick get well by themselves: states of docs/availability.md that have no test elsewhere."""
+"""Unhealthy members recover on their own: states of docs/availability.md that have no test elsewhere."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_replica_with_a_torn_data_folder(pods: Pods, what: str) -> None:
 
 @pytest.mark.long
 def test_a_copy_that_ended_half_way_and_a_slot_that_nobody_uses(pods: Pods) -> None:
-    """A member dies while it is made; its next start begins the copy anew. A slot that was left over keeps no WAL."""
+    """A member dies during its initial copy and starts over. A leftover slot retains no WAL."""
     first, second = (pods.make(f"halfway-{number}", 18) for number in (0, 1))
     first.start()
     wait("the first leads", first.is_primary, first)

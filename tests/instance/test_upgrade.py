@@ -1,6 +1,6 @@
-"""Real clusters upgraded in place: a primary with a replica, the way back, and a death at each phase.
+"""Real clusters upgraded in place: a primary with a replica, the rollback, and a crash in each phase.
 
-``make test`` takes one pair of versions; ``make test-upgrade`` all pairs, and all deaths.
+``make test`` takes one pair of versions; ``make test-upgrade`` all pairs, and all crashes.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def upgrade(pod: Pod, members: int, *options: str, target: int = TARGET) -> str:
 
 
 def report(pods: Pods, pod: Pod, name: str = "upgrade") -> dict[str, Any]:
-    """What the operator reads."""
+    """Return the pod annotation that the operator reads."""
     annotations = pods.api.call("GET", f"pods/{pod.name}")["metadata"].get("annotations", {})
     return dict(json.loads(annotations.get(f"pgherd.io/{name}", "{}")))
 
@@ -159,7 +159,7 @@ def test_upgrade_and_back(pods: Pods) -> None:
 @everything
 @pytest.mark.parametrize("source", [15, 17])
 def test_tablespaces_and_logical_slots(pods: Pods, source: int) -> None:
-    """What ``pg_upgrade`` cannot carry over is named before anything stops, and the cure helps."""
+    """Obstacles are reported before anything stops, and the suggested fix works."""
     slot = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
     dcs = {**DCS, "slots": {"reader": slot}, "postgresql": {"parameters": {"wal_level": "logical"}}}
     configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
@@ -171,14 +171,14 @@ def test_tablespaces_and_logical_slots(pods: Pods, source: int) -> None:
     pod.sql("CREATE TABLE spaced TABLESPACE space AS SELECT * FROM before")
     complaint = upgrade(pod, 1)
     if source < 17:
-        assert "the logical replication slot reader would be lost (nobody reads it)" in complaint
-        assert "take reader out of spec.patroni.slots" in complaint
+        assert "the logical replication slot reader would be lost (it is inactive)" in complaint
+        assert "remove reader from spec.patroni.slots" in complaint
         pod.configure({"slots": None})
         wait("Patroni drops the slot", lambda: not pod.sql("SELECT slot_name FROM pg_replication_slots"), pod)
     else:
-        assert "the logical replication slot reader has changes that its reader has not got" in complaint
-        cure = complaint.partition("in database postgres: ")[2].splitlines()[0]
-        pod.sql(cure)
+        assert "the logical replication slot reader is inactive and has unconsumed changes" in complaint
+        fix = complaint.partition("in database postgres: ")[2].splitlines()[0]
+        pod.sql(fix)
     assert upgrade(pod, 1) == ""
     wait("the new version serves", lambda: serves(pod, TARGET), pod)
     wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)

@@ -27,7 +27,7 @@ def test_new_member_after_the_version_was_raised(pods: Pods) -> None:
     second = pods.make("bump-1", 16, KUBERNETES_USE_CONFIGMAPS="true", PGVERSION="17")
     install(second, 17)
     second.start()
-    wait("it waits for somebody to ask", lambda: "none of its members runs" in second.log(), second)
+    wait("it waits for a running member", lambda: "no member is running" in second.log(), second)
     second.signal(signal.SIGTERM)
     assert second.ended() == 0
 

@@ -152,7 +152,7 @@ def test_the_folder_holds_exactly_the_variables_and_is_private(tmp_path: Path) -
 
 
 def test_a_key_of_several_lines_arrives_whole(tmp_path: Path) -> None:
-    """Whoever reads the folder takes the first line of each file."""
+    """Readers of the directory use only the first line of each file."""
     key = "-----BEGIN PGP PRIVATE KEY BLOCK-----\n\nlQPG\n-----END PGP PRIVATE KEY BLOCK-----"
     write(tmp_path, {"WALG_PGP_KEY": f"{key}\n"})
     assert read(tmp_path)["WALG_PGP_KEY"].replace("\\n", "\n") == key

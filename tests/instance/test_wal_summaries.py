@@ -1,4 +1,4 @@
-"""A promoted server takes writes even if PostgreSQL cannot summarize its WAL."""
+"""A promoted server accepts writes even if PostgreSQL cannot summarize its WAL."""
 
 from __future__ import annotations
 

@@ -1,30 +1,30 @@
-"""What a member tells others about its archive: the value of its tag ``archive``.
+"""The archive status that a member publishes in its Patroni tag ``archive``.
 
 ``backup``
-    when the newest base backup was finished
+    when the newest base backup finished
 ``since``
-    the oldest moment that can be restored
+    the earliest point in time that can be restored
 ``gaps``
-    the newest spans since then that cannot be restored, each as ``[begin, end]``
+    the most recent ranges that cannot be restored, each as ``[begin, end]``
 ``off``
-    true if the parameter ``archive_mode`` is off
+    true if ``archive_mode`` is off
 ``problem``, ``failing``, ``full``
-    why WAL is not archived, since when, and when the volume will be full
+    why WAL archiving fails, since when, and when the volume will be full
 ``full_because``
-    why the newest base backup is a full one although an increment was due
+    why the newest base backup is full although an incremental one was due
 ``settings``
-    which variables for backups cannot be used, and what is done instead
+    invalid backup variables, and the fallback for each
 ``progress``
-    how far the base backup is that this member makes
+    progress of the base backup that this member is taking
 ``unsaved``, ``tried``
-    why the last attempt to make a base backup failed, and when that was
+    why the last base backup failed, and when
 ``wanted``
-    true while a base backup is needed or requested, and not complete
+    true while a required or requested base backup is incomplete
 ``requested``, ``answered``
-    the request that this member works on, and the last one that it has finished, well or not
+    the current backup request, and the last one that succeeded or failed
 
-Times are text in UTC. Patroni writes the tag to the member's entry in its store, which on Kubernetes is an annotation
-of the pod, so the operator hears of each change and asks nobody.
+Times are strings in UTC. Patroni writes the tag to the member's DCS entry. On Kubernetes that is a pod annotation, so
+the operator sees each change without polling.
 """
 
 from __future__ import annotations
@@ -47,20 +47,20 @@ from pgherd_instance.server import connection
 TAG = "archive"
 BACKUPS = "backups.json"
 REQUESTED = "backup-requested"
-"""A file with the name of the request for a backup."""
+"""File that contains the name of the pending backup request."""
 PROGRESS = "backup-progress"
 UNNAMED = "a user"
-"""A request that has no name."""
+"""Name of a request that was made without one."""
 GAPS = 3
-"""That many are told of: the tag is part of each member's entry in Patroni's store."""
+"""Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small."""
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False
-"""``archive_mode`` is off. Known to the process of Patroni, which computes the parameters."""
+"""True if ``archive_mode`` is off. Set only in Patroni's process, which computes the parameters."""
 
 
 def read(data: Path) -> dict[str, Any]:
-    """What is known now; empty for a member that archives nothing, or has nothing to say yet."""
+    """Return the tag's value. It is empty if the member archives nothing or has nothing to report yet."""
     noted = trouble.read(data)
     renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
     request = requested(data)
@@ -78,7 +78,7 @@ def _backups(data: Path) -> dict[str, Any]:
 
 
 def note_backups(data: Path, contents: Contents, request: str = "", settings: str = "") -> None:
-    """What the archive holds now. ``request`` is the one that this answers."""
+    """Record the current contents of the archive, and mark ``request`` as answered."""
     possible = all_windows(contents)
     facts = _answered(data, request) | ({"settings": settings} if settings else {})
     if contents.backups:
@@ -93,7 +93,7 @@ def note_backups(data: Path, contents: Contents, request: str = "", settings: st
 
 
 def note_failure(data: Path, problem: object, request: str = "") -> None:
-    """A base backup could not be made. A user who requested it hears of that, and decides whether to try again."""
+    """Record a failed base backup. A request counts as answered: the user decides whether to retry."""
     failure = {"unsaved": str(problem), "tried": datetime.now(UTC).strftime(_TIME)}
     _write(data, {**_backups(data), **failure, **_answered(data, request)})
     _forget(data, request)
@@ -105,18 +105,18 @@ def _answered(data: Path, request: str) -> dict[str, Any]:
 
 
 def _forget(data: Path, request: str) -> None:
-    """Only after the answer was written: without either, the operator would repeat the request."""
+    """Remove the request. Write the answer first: if the operator sees neither, it repeats the request."""
     if request and requested(data) == request:
         (data.parent / STATE / REQUESTED).unlink(missing_ok=True)
 
 
 def requested(data: Path) -> str:
-    """Name of the request for a full backup that is not answered yet; empty if there is none."""
+    """Return the name of the pending request for a full backup, or ''."""
     return _text(data, REQUESTED)
 
 
 def _text(data: Path, name: str) -> str:
-    """Content of a small file; empty if there is none."""
+    """Return the content of a state file, or '' if it is missing."""
     try:
         return (data.parent / STATE / name).read_text().strip()
     except OSError:
@@ -125,7 +125,7 @@ def _text(data: Path, name: str) -> str:
 
 @contextmanager
 def telling_progress(data: Path) -> Iterator[None]:
-    """This member tells how far a backup is that the block makes."""
+    """Publish the progress of the backup that runs in this block."""
     file = data.parent / STATE / PROGRESS
 
     def note(line: str) -> None:
@@ -135,7 +135,7 @@ def telling_progress(data: Path) -> Iterator[None]:
             unfinished.write_text(line)
             unfinished.rename(file)
 
-    # A program that was killed has left it.
+    # A killed backup may have left the file.
     file.unlink(missing_ok=True)
     with listening(note):
         try:
@@ -145,9 +145,9 @@ def telling_progress(data: Path) -> Iterator[None]:
 
 
 def request_backup(arguments: Sequence[str]) -> int:
-    """``[NAME]``: let the supervisor start a full base backup now; for the operator, by exec.
+    """``[NAME]``: ask the supervisor to start a full base backup now. The operator runs this by exec.
 
-    The operator repeats a request until it sees an effect. So one with the same name makes only one backup.
+    The operator repeats a request until it sees an effect, so requests with the same name cause only one backup.
     """
     data, name = connection.data(), arguments[0] if arguments else UNNAMED
     if name in (requested(data), _backups(data).get("answered")) and name != UNNAMED:

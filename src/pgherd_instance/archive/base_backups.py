@@ -1,11 +1,11 @@
-"""Base backups of the pod's cluster, and what is deleted after one (spec instance 1.12, 1.13).
+"""Scheduled base backups and their retention (spec instance 1.12, 1.13).
 
-The supervisor starts this program in every pod whenever the time has come that the program noted when it ran last. It
-looks at the archive and at the members, so that nothing has to be remembered: a backup is due when there is none since
-the schedule's last time, which is also true for a new cluster, and after a time at which no pod ran.
+In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
+state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
+scheduled times at which no pod was running.
 
-One member makes it: a replica that keeps up, so that the primary is spared; asynchronous ones first, then by name, so
-that all pods choose the same one. When nothing has come of that after a while, the primary does it.
+One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
+and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
 """
 
 from __future__ import annotations
@@ -43,25 +43,25 @@ from pgherd_instance.server import connection
 logger = logging.getLogger(__name__)
 
 PATIENCE = timedelta(minutes=15)
-"""How long the primary waits for a replica to begin, and a backup may store nothing before it counts as given up."""
+"""Time that the primary waits for a replica to start. A backup that uploads nothing for this long is abandoned."""
 SOON = timedelta(minutes=1)
 LAG = 64 << 20
-"""Bytes that a replica may be behind."""
+"""Maximum lag of a replica that takes a backup, in bytes."""
 REPLICAS = ("replica", "sync_standby", "quorum_standby")
 LEADERS = ("leader", "standby_leader")
 
 
 class Turn(Enum):
-    """Whether this member makes the next backup."""
+    """A member's responsibility for the next backup."""
 
     YES = "yes"
-    IF_NOBODY_ELSE_DOES = "if nobody else does"
+    IF_NOBODY_ELSE_DOES = "as fallback"
     NO = "no"
 
 
 @dataclass(frozen=True)
 class Plan:
-    """Whether to make a backup now, and when to look again."""
+    """The decision to take a backup now or not, and the time of the next check."""
 
     make: bool
     look_again: datetime
@@ -69,8 +69,11 @@ class Plan:
 
 @dataclass(frozen=True)
 class Settings:
-    """``retained``: how many backups and days are kept, None for all. ``problem`` names the variables that cannot be
-    used, and what is done instead."""
+    """Backup settings.
+
+    ``retained`` is the number of backups and days to keep; None keeps all. ``problem`` describes invalid variables and
+    their fallbacks.
+    """
 
     schedule: str
     retained: int | None
@@ -78,18 +81,18 @@ class Settings:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """``--environment FOLDER --next FILE [--now]``; returns 1 when a backup failed."""
+    """``--environment DIRECTORY --next FILE [--now]``. Return 1 if the backup failed."""
     parser = argparse.ArgumentParser(prog="postgres_backup.sh")
-    parser.add_argument("--environment", type=Path, required=True, help="the archive's variables")
-    parser.add_argument("--next", type=Path, help="where to note when to start this again")
-    parser.add_argument("--now", action="store_true", help="make a full backup here, whatever the schedule says")
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
+    parser.add_argument("--next", type=Path, help="file that receives the time of the next run")
+    parser.add_argument("--now", action="store_true", help="take a full backup on this member now")
     options, _ = parser.parse_known_args(arguments)
     os.nice(5)
     with options.environment.with_suffix(".lock").open("w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            logger.info("a base backup is being made already")
+            logger.info("a base backup is already running")
             return 0
         look_again, status = datetime.now(UTC) + PATIENCE, 1
         data = connection.data()
@@ -98,10 +101,10 @@ def main(arguments: Sequence[str]) -> int:
             look_again = run(environment.enter(options.environment), now=options.now, request=request)
             status = 0
         except (ArchiveError, OSError) as error:
-            logger.error("no base backup: %s", error)
+            logger.error("base backup failed: %s", error)
             archive_status.note_failure(data, error, request)
         if archive_status.requested(data) or (status == 0 and (data.parent / WANTED).exists()):
-            # It came while this backup was made, and needs another one.
+            # A request that arrived during this backup needs another one.
             look_again = datetime.now(UTC)
         if options.next:
             options.next.write_text(str(int(look_again.timestamp())))
@@ -109,8 +112,10 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:
-    """Make a backup if it is this member's turn, or if there is a ``request``; returns when to look again. Raises
-    ArchiveError."""
+    """Take a backup if one is due on this member or was requested.
+
+    Returns the time of the next check. Raises ArchiveError.
+    """
     members = cluster_members()
     archive = open_archive(variables)
     settings = settings_of(variables)
@@ -126,14 +131,14 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
             with archive_status.telling_progress(connection.data()):
                 make(archive, variables, members, full=at_once)
         except NotArchived:
-            # It is stored, and another one would wait for its WAL, too.
+            # The backup is stored. Another one would also have to wait for its WAL.
             wanted.unlink(missing_ok=True)
             raise
         with suppress(FileNotFoundError):
-            # WAL that was lost since then is missing after this backup, too.
+            # This backup does not cover WAL that was lost after it began.
             if wanted.stat().st_mtime <= began:
                 wanted.unlink()
-        # Only after a backup that is complete: without new ones the old ones are all there is.
+        # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         expire(archive, settings.retained)
         contents = look(archive)
     archive_status.note_backups(connection.data(), contents, request, settings.problem)
@@ -141,11 +146,11 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
 
 
 def require_archive_mode() -> None:
-    """Raises ServerError if the server archives nothing: a backup without its WAL cannot be restored."""
+    """Raise ServerError if ``archive_mode`` is off: a backup cannot be restored without its WAL."""
     try:
         connected = server.connect(make_conninfo(**connection.local()))
     except server.ServerError:
-        # It has not started yet. If a backup is due, that reports it.
+        # The server has not started yet. The backup itself reports that.
         return
     with connected as session:
         if session.execute("SHOW archive_mode").fetchone() == ("off",):
@@ -153,7 +158,7 @@ def require_archive_mode() -> None:
 
 
 def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mapping[str, Any]], *, full: bool) -> None:
-    """A backup of this pod's server. Raises ArchiveError."""
+    """Back up this pod's server. Raises ArchiveError."""
     require_archive_mode()
     if variables.get("WALG_BACKUP_COMPRESSION_METHOD"):
         archive = open_archive({**variables, "WALG_COMPRESSION_METHOD": variables["WALG_BACKUP_COMPRESSION_METHOD"]})
@@ -171,7 +176,7 @@ def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mappi
 
 
 def settings_of(variables: Mapping[str, str]) -> Settings:
-    """A value that cannot be used deletes nothing and stops no backup. Pure but for the log."""
+    """Parse the settings. An invalid value is logged; it neither deletes nor prevents a backup."""
     problems, schedule, retained = [], numbers.USUAL_SCHEDULE, None
     try:
         wanted = numbers.schedule(variables)
@@ -191,8 +196,10 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
 
 
 def expire(archive: Archive, number: int | None) -> None:
-    """Delete what the archive no longer needs. ``number`` of backups and days, None for all. If the store refuses, the
-    log names the reason, and everything stays."""
+    """Apply the retention: keep ``number`` backups and days, or everything if it is None.
+
+    If the store refuses, the error is logged and the backups stay.
+    """
     if number is None:
         return
     policy = retention.Policy.of_number_to_retain(number)
@@ -202,13 +209,13 @@ def expire(archive: Archive, number: int | None) -> None:
         removal.remove(archive, contents, retention.expire(contents, policy, datetime.now(UTC), unsound))
         removal.remove_rubbish(archive, contents)
     except ArchiveError as error:
-        logger.error("old backups stay in the archive: %s", error)
+        logger.error("cannot delete expired backups: %s", error)
 
 
 def decide(contents: Contents, last_write: datetime | None, schedule: str, turn: Turn, now: datetime) -> Plan:
-    """Pure. ``last_write``: when an unfinished backup stored something last."""
+    """Decide if a backup is due. ``last_write`` is the time of the last upload of an unfinished backup."""
     due, following = next(CronSim(schedule, now, reverse=True)), next(CronSim(schedule, now))
-    # One that was made with a clock far ahead must not be the last one until that time.
+    # Ignore backups dated in the future. A wrong clock must not suspend backups until that date.
     if any(due <= backup.started <= now + PATIENCE for backup in contents.backups):
         return Plan(False, following)
     is_being_made = last_write is not None and now - last_write < PATIENCE
@@ -218,8 +225,11 @@ def decide(contents: Contents, last_write: datetime | None, schedule: str, turn:
 
 
 def turn_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str | None, *, first: bool) -> Turn:
-    """``first``: the archive has no backup yet. The primary makes that one, for there may be no replica for long.
-    Pure."""
+    """Return the responsibility of member ``name``.
+
+    ``first`` means that the archive has no backup yet. The primary takes that one, because replicas may come much
+    later.
+    """
     leads = any(member["name"] == name and member["role"] in LEADERS for member in members)
     if first or choose_member(members, from_replica) == name:
         return Turn.YES if leads or not first else Turn.NO
@@ -227,8 +237,10 @@ def turn_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str |
 
 
 def choose_member(members: Sequence[Mapping[str, Any]], from_replica: str | None) -> str:
-    """The member that makes the backup, empty for none. ``from_replica``: the contract's variable: on for replicas
-    only, off for the primary only. Pure."""
+    """Return the name of the member that takes the backup, or '' if none qualifies.
+
+    ``from_replica`` is ``WALG_BACKUP_FROM_REPLICA``: on allows only replicas, off only the primary.
+    """
     replicas = [
         (member["role"] != "replica", member["name"])
         for member in members
@@ -248,7 +260,7 @@ def _lag(member: Mapping[str, Any]) -> float:
 
 
 def cluster_members() -> Sequence[Mapping[str, Any]]:
-    """As this pod's Patroni sees them; none while it does not answer."""
+    """Return the members as this pod's Patroni sees them, or none if it is unreachable."""
     trusting = ssl.create_default_context()
     trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trusting))
@@ -261,7 +273,7 @@ def cluster_members() -> Sequence[Mapping[str, Any]]:
 
 
 def _last_write(archive: Archive) -> datetime | None:
-    """When an unfinished backup stored something last; None when there is none."""
+    """Return the time of the last upload of an unfinished backup, or None."""
     finished = {stored.name for stored in archive.store.folder(BACKUP_FOLDER).objects}
     folders = archive.store.folder(BACKUP_FOLDER).folders
     unfinished = [folder for folder in folders if f"{folder}{SENTINEL_SUFFIX}" not in finished]

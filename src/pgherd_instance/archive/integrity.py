@@ -1,9 +1,12 @@
-"""Whether a restored data directory is whole, in the words of PostgreSQL's own programs.
+"""Integrity checks of a restored data directory.
 
-Three judges, because each misses something. ``pg_verifybackup`` compares all files with the checksums of the backup,
-before a server has touched them; a chain of increments has none. ``pg_amcheck`` reads every page of every table and
-B-tree. And each table is counted and compared with what the source's last VACUUM or ANALYZE noted in the catalogue,
-which the backup carries: a table whose file is missing looks empty to all others.
+There are three checks, because each one misses something:
+
+* ``pg_verifybackup`` compares all files with the backup's checksums before a server touches them. A chain of
+  incremental backups has no such checksums.
+* ``pg_amcheck`` reads every page of every table and B-tree.
+* Each table's rows are counted and compared with the estimate that the last VACUUM or ANALYZE left in the catalog. To
+  the other checks, a table with a missing file looks empty.
 """
 
 from __future__ import annotations
@@ -26,30 +29,30 @@ _TABLES = """
     WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p'
     ORDER BY 1, 2"""
 WORDS = 600
-"""Characters of a program's complaint that are kept."""
+"""Maximum number of characters kept from a tool's error output."""
 
 
 @dataclass(frozen=True)
 class Count:
-    """Of all databases together, catalogues included."""
+    """Totals over all databases, including the catalogs."""
 
     tables: int
     rows: int
 
 
 class Unsound(Exception):
-    """The restored data are not those that the backup was made from."""
+    """The restored data differs from the data that was backed up."""
 
 
 def compare_files(data: Path, programs: Path) -> None:
-    """Before the first start. Raises Unsound."""
+    """Verify the files before the first start. Raises Unsound."""
     if (data / MANIFEST).exists():
-        # The WAL lies in the archive; recovery reads it.
+        # The WAL is in the archive, and recovery will read it.
         _run(programs / "pg_verifybackup", "--no-parse-wal", "--quiet", str(data))
 
 
 def examine(programs: Path, socket: str, superuser: str) -> Count:
-    """Read all of a running server. Raises Unsound."""
+    """Read all tables and B-trees of a running server. Raises Unsound."""
     connection = ("--host", socket, "--username", superuser)
     jobs = str(min(4, os.cpu_count() or 1))
     _run(programs / "pg_amcheck", *connection, "--all", "--install-missing", "--heapallindexed", "--jobs", jobs)
@@ -75,9 +78,9 @@ def _databases(socket: str, superuser: str) -> list[str]:
 
 
 def _tables(socket: str, superuser: str, database: str) -> Iterator[int]:
-    """The number of rows of each table. Raises Unsound for one that lacks pages, and half of the rows that it had.
+    """Yield the row count of each table. Raises Unsound if a table lacks both pages and half of its rows.
 
-    Both together: VACUUM gives pages back, and rows may be deleted since it counted them.
+    Either alone is normal: VACUUM truncates tables, and rows may have been deleted since they were counted.
     """
     with _connect(socket, superuser, database) as connection:
         for schema, table, noted, is_shorter in connection.execute(_TABLES).fetchall():
@@ -89,5 +92,5 @@ def _tables(socket: str, superuser: str, database: str) -> Iterator[int]:
 
 
 def _connect(socket: str, superuser: str, database: str) -> psycopg.Connection[tuple[Any, ...]]:
-    # A database in SQL_ASCII would give bytes for names.
+    # Without an encoding, a SQL_ASCII database would return names as bytes.
     return psycopg.connect(host=socket, user=superuser, dbname=database, client_encoding="UTF8", autocommit=True)

@@ -1,10 +1,10 @@
-"""``prove-backup``: restores the newest base backup into this pod's own volume, and lets PostgreSQL judge it.
+"""``prove-backup``: verify the newest base backup by restoring it to this pod's volume and checking it.
 
-A CronJob of the operator starts it in a pod like a member's, with the archive's variables and an empty volume (decision
-15). So it proves at the same time that the archive is enough to get the data back: nothing of the cluster is asked.
+A CronJob runs this in a pod like a member's, with the archive's variables and an empty volume. It never contacts the
+cluster, so it also proves that the archive alone is enough to recover the data.
 
-Invariant: it ends with status 0 only when the newest base backup is proved, now or by an earlier run. What came of a
-try stands beside the backup (``pgarchive.proof``).
+Invariant: the exit status is 0 only if the newest base backup was verified, now or by an earlier run. The result is
+stored next to the backup.
 """
 
 from __future__ import annotations
@@ -40,14 +40,14 @@ logger = logging.getLogger(__name__)
 
 COMMAND = "prove-backup"
 ON_ITS_WAY = 60.0
-"""Seconds for the WAL of a backup that was made just now to reach the archive."""
+"""Seconds to wait for the WAL of a very recent backup to reach the archive."""
 SPARE = 1.2
-"""Room that a restore needs, as a share of the data: recovery writes WAL, too."""
+"""Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
 
 
 @dataclass(frozen=True)
 class Source:
-    """An archive with its variables. Each major version of a cluster has one of its own."""
+    """An archive and its variables. Each major version of a cluster has its own."""
 
     major: str
     variables: Mapping[str, str]
@@ -56,11 +56,11 @@ class Source:
 
 
 def main(_: Sequence[str]) -> int:
-    """Returns 0 when the newest base backup is proved.
+    """Return 0 if the newest base backup is verified.
 
-    :raises InstanceError: there is none, or the archive does not answer.
+    :raises InstanceError: there is no backup, it fails the checks, or the archive is unreachable.
     """
-    # Process 1 drops a signal that it has no handler for.
+    # PID 1 drops signals that have no handler.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     environment = parse(with_secret_files(os.environ))
     if os.geteuid() == 0 and environment.paths.root is None:
@@ -71,22 +71,22 @@ def main(_: Sequence[str]) -> int:
         backup = source.contents.backups[-1]
         earlier = proof.read(source.archive, backup.name)
         if earlier and not earlier.problem:
-            logger.info("%s was proved at %s", backup.name, earlier.finished)
+            logger.info("%s was verified at %s", backup.name, earlier.finished)
             return 0
         outcome = prove(environment, source)
         proof.write(source.archive, backup.name, outcome)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     if outcome.problem:
-        raise InstanceError(f"{backup.name} is not proved: {outcome.problem}")
+        raise InstanceError(f"{backup.name} failed verification: {outcome.problem}")
     logger.info(
-        "%s is proved: %d tables with %d rows, %d s", backup.name, outcome.tables, outcome.rows, outcome.seconds
+        "%s is verified: %d tables with %d rows, %d s", backup.name, outcome.tables, outcome.rows, outcome.seconds
     )
     return 0
 
 
 def _newest(environment: Environment) -> Source:
-    """The archive with the newest backup, of those whose server this image has. Raises InstanceError for none."""
+    """Return the archive with the newest backup among the installed versions. Raises InstanceError if there is none."""
     sources = []
     for major in machine.installations(environment.paths):
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
@@ -97,16 +97,18 @@ def _newest(environment: Environment) -> Source:
     if not with_backups:
         raise InstanceError("there is no base backup yet" if sources else "no archive is configured")
     newest = max(with_backups, key=lambda source: source.contents.backups[-1].finished)
-    # Where one prefix serves all versions, each of them finds the same backups.
+    # If all versions share one prefix, each of them finds the same backups.
     major = str(newest.contents.backups[-1].major)
     return next((source for source in with_backups if source.major == major), newest)
 
 
 def prove(environment: Environment, source: Source) -> Proof:
-    """Restore the newest backup with all WAL since, and examine it; nothing of it is left. Raises ArchiveError when the
-    store does not answer, which says nothing about the backup."""
+    """Restore the newest backup with all later WAL, check the result, and delete it.
+
+    Raises ArchiveError if the store is unreachable, because that says nothing about the backup.
+    """
     began, problem, count = time.monotonic(), "", Count(0, 0)
-    # Not the data folder: somebody may call this in the pod of a member.
+    # Not the data directory: a user may run this in a member's pod.
     folder = environment.paths.data.with_name("proof")
     shutil.rmtree(folder, ignore_errors=True)
     try:
@@ -144,9 +146,9 @@ def _tablespaces(data: Path) -> Path:
 
 
 def _require_room(choice: Choice, data: Path) -> None:
-    """Raises InstanceError."""
+    """Raise InstanceError if the restore does not fit on the volume."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     size = max(backup.catalog_size or backup.uncompressed_size for backup in choice.chain)
     free = shutil.disk_usage(data).free
     if free < size * SPARE:
-        raise InstanceError(f"the volume has room for {free >> 20} MB, and the data have {size >> 20} MB")
+        raise InstanceError(f"the volume has {free >> 20} MB free, too little for {size >> 20} MB of data")

@@ -1,8 +1,7 @@
-"""``read-archive``: what the archives of a cluster hold, for a pod in which no server runs.
+"""``read-archive``: list a cluster's archives from a pod that has a member's variables but runs no server.
 
-It has a member's variables and prints one line of JSON, the last one of its output: an entry for each archive, the one
-with the newest data first. With ``--deleted`` the archives of all clusters that had this name are looked for: each
-``uid`` has its own.
+The last line of output is JSON with one entry per archive, newest data first. ``--deleted`` lists the archives of all
+clusters that ever had this name; each ``uid`` has its own.
 """
 
 from __future__ import annotations
@@ -28,14 +27,14 @@ from pgherd_instance.main import user
 
 COMMAND = "read-archive"
 UID = "WAL_BUCKET_SCOPE_SUFFIX"
-"""Variable with the part of the archive's path that tells clusters of one name apart."""
+"""Variable with the path component that distinguishes clusters of the same name."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Raises InstanceError when there is no archive, or it does not answer."""
+    """Print the archives. Raises InstanceError if none is configured or the store is unreachable."""
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     parser = argparse.ArgumentParser(prog=COMMAND)
-    parser.add_argument("--deleted", action="store_true", help="look for all clusters that had this name")
+    parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     options = parser.parse_args(arguments)
     environment = parse(with_secret_files(os.environ))
     if os.geteuid() == 0 and environment.paths.root is None:
@@ -50,13 +49,13 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def newest(content: Mapping[str, Any]) -> datetime:
-    """The last moment that it leads to. After an upgrade that was taken back, the newest backup is in the other one."""
+    """Return the latest restorable time. Backup times would mislead after the rollback of an upgrade."""
     ends = [window["end"] for window in content["windows"]] or [content["backups"][-1]["finished"]]
     return max(map(datetime.fromisoformat, ends))
 
 
 def _contents(environment: Environment, uid: str) -> Iterator[Mapping[str, Any]]:
-    """One entry for each major version that has a base backup."""
+    """Yield one entry for each major version that has a base backup."""
     given = {**environment.variables, **({UID: f"/{uid}"} if uid else {})}
     environment, seen = replace(environment, variables=given), set()
     for major in machine.installations(environment.paths):
@@ -74,13 +73,13 @@ def _contents(environment: Environment, uid: str) -> Iterator[Mapping[str, Any]]
 
 
 def _uids(environment: Environment) -> Iterator[str]:
-    """Those of all clusters that had this name, out of the folders of the archive."""
+    """Yield the uids of all clusters that had this name, from the archive's directory names."""
     marked = {**environment.variables, UID: "/"}
     variables = wal_environment.variables(replace(environment, variables=marked), wal_environment.OWN, "")
     name = next((name for name in variables if name.endswith("_PREFIX")), "")
     above, found, _ = variables.get(name, "").partition("//wal/")
     if not found:
-        raise InstanceError("the archive has one place for all clusters of this name, so no uid leads to it")
+        raise InstanceError("cannot list by uid: all clusters of this name share one archive location")
     above_all = {**variables, name: above}
     if not wal_environment.has_folder(above_all):
         return

@@ -1,1 +1,1 @@
-"""Objects in the databases of a new cluster, and again after each promotion."""
+"""Database objects that are created in a new cluster, and checked after each promotion."""

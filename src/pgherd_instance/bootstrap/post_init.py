@@ -1,9 +1,9 @@
-"""The objects that the contract promises in the databases (spec instance 1.20).
+"""Creates the database objects of the Spilo contract (spec instance 1.20).
 
-Idempotent: run after bootstrap, after each promotion and after upgrades; a second run changes nothing. One transaction
-per database, and one more per extension: one that is missing or broken costs its own objects and nothing else. The
-cluster-wide objects live in the database of the connection, the others in every database that allows connections,
-``template1`` first, so that new databases inherit them.
+Runs after bootstrap, after each promotion and after upgrades, and is idempotent. Each database and each extension has
+its own transaction, so a missing or broken extension affects only its own objects. Cluster-wide objects go into the
+database of the connection. The others go into every database that allows connections, ``template1`` first, so that new
+databases inherit them.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from pgherd_instance.main import backup_timer
 
 logger = logging.getLogger(__name__)
 
-# "pgherd" in ASCII: two runs at once wait for each other.
+# Advisory lock that serializes concurrent runs: "pgherd" in ASCII.
 LOCK = 0x706768657264
 SETTINGS = (
     "SET synchronous_commit = 'local'; SET search_path = pg_catalog; SET statement_timeout = 0;"
     "SET lock_timeout = '1min'; SET default_transaction_read_only = off; SET client_min_messages = warning"
 )
-# Extension → SQL file with what depends on it.
+# Extension → SQL file with the objects that depend on it.
 IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
-# Our own objects on a view that an update of the extension makes anew; they are made again right after it.
+# Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
 IN_THE_WAY = {
     "pg_stat_statements": (
         sql.SQL("DROP EXTENSION IF EXISTS pg_stat_kcache"),
@@ -45,12 +45,12 @@ WHERE nspname IN ('metric_helpers', 'user_management') AND NOT rolsuper
 UPDATED_ONLY = ("timescaledb", "timescaledb_toolkit", "postgis")
 CREATED_HERE = frozenset({*IN_EACH_DATABASE, "pg_auth_mon", "pg_cron", "file_fdw", "pg_mon"})
 UPDATED_HERE = CREATED_HERE | frozenset(UPDATED_ONLY)
-"""Two programs that update one extension at once would lock each other out: everybody else leaves these alone."""
+"""Only this module updates these extensions. Concurrent updates of one extension would block each other."""
 Connection = psycopg.Connection[tuple[object, ...]]
 
 
 def main(arguments: Sequence[str]) -> int:
-    """``HUMAN_ROLE CONNSTRING-OR-DATABASE``, as Patroni calls it; returns the exit status."""
+    """``HUMAN_ROLE CONNSTRING-OR-DATABASE``, as Patroni passes them. Return the exit status."""
     human_role, target = arguments[0], arguments[-1]
     conninfo = target if "=" in target or "://" in target else make_conninfo(dbname=target)
     try:
@@ -62,8 +62,10 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def run(human_role: str, conninfo: str) -> None:
-    """Raises psycopg.Error or InstanceError when an object that depends on nothing cannot be made; a database where
-    that happens does not keep the others from theirs."""
+    """Create all objects. A failure in one database does not affect the others.
+
+    Raises psycopg.Error or InstanceError if an object that needs no extension cannot be created.
+    """
     failed = []
     with _connect(conninfo) as server:
         server.execute("SELECT pg_catalog.pg_advisory_lock(%s)", (LOCK,))
@@ -119,12 +121,14 @@ def _in_database(server: Connection, human_role: str) -> None:
 
 
 def _owns_its_schemas(server: Connection) -> bool:
-    """Our functions run as a superuser and call each other. In a schema of somebody else one of them may be his: he
-    would become a superuser by it."""
+    """Return True unless a non-superuser owns one of our schemas.
+
+    Our functions run as superuser and call each other. The schema's owner could replace one and become superuser.
+    """
     strangers = server.execute(STRANGERS).fetchall()
     for schema, role in strangers:
         logger.warning(
-            "the schema %s of database %s belongs to %s: nothing is made in it. Cure: ALTER SCHEMA %s RENAME TO …",
+            "schema %s of database %s belongs to %s; helper objects skipped. To fix: ALTER SCHEMA %s RENAME TO …",
             schema, server.info.dbname, role, schema,
         )  # fmt: skip
     return not strangers
@@ -132,13 +136,13 @@ def _owns_its_schemas(server: Connection) -> bool:
 
 def _script(server: Connection, name: str, human_role: str = "") -> None:
     text = resources.files(__package__).joinpath("sql", f"{name}.sql").read_text()
-    # A script that names the role is a template; in the others a brace is just a brace.
+    # Only scripts that name the role are templates. In the others, braces are literal.
     statement = sql.SQL(text)
     server.execute(statement.format(human_role_name=sql.Literal(human_role)) if human_role else statement)
 
 
 def _dependent(server: Connection, name: str) -> None:
-    """Objects on top of an extension; an unexpected version of it must not stop the bootstrap."""
+    """Create the objects that depend on an extension. An unexpected version must not stop the bootstrap."""
     try:
         with server.transaction():
             _script(server, name)
@@ -147,7 +151,7 @@ def _dependent(server: Connection, name: str) -> None:
 
 
 def _extension(server: Connection, name: str, schema: str) -> bool:
-    """Create or update; False, with a note, when the installation lacks it or it refuses."""
+    """Create or update the extension. If it is unavailable or cannot be created, log this and return False."""
     available = server.execute("SELECT 1 FROM pg_catalog.pg_available_extensions WHERE name = %s", (name,)).fetchone()
     if available is None:
         logger.info("the extension %s is not installed; skipped in database %s", name, server.info.dbname)
@@ -190,7 +194,7 @@ def _monitored(server: Connection) -> bool:
 
 
 def make_log_tables(server: Connection, *, hourly: bool) -> None:
-    """Foreign tables over the CSV logs, daily or hourly as the server writes them; the other kind goes."""
+    """Create daily or hourly foreign tables over the CSV logs, and drop those of the other kind."""
     with server.transaction():
         for table in _tables(not hourly):
             _drop(server, "FOREIGN TABLE", "f", table)
@@ -218,7 +222,7 @@ def _tables(hourly: bool) -> Iterator[str]:
 
 
 def _drop(server: Connection, kind: str, relkind: str, name: str) -> None:
-    """Only if the name is of that kind: a day's name is a view in one mode and a table in the other."""
+    """Drop the relation only if it has this kind: a day is a view in hourly mode and a table in daily mode."""
     same_kind = "SELECT FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass(%s) AND relkind = %s"
     if server.execute(same_kind, (f"public.{name}", relkind)).fetchone() is not None:
         server.execute(sql.SQL("DROP {} public.{} CASCADE").format(sql.SQL(kind), sql.Identifier(name)))

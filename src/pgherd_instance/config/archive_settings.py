@@ -1,8 +1,7 @@
-"""What Patroni and PostgreSQL are told about archives (spec instance 1.11, 1.15 to 1.17).
+"""Archive settings of Patroni and PostgreSQL (spec instance 1.11, 1.15 to 1.17).
 
-Pure. The archives' variables stay in their folders (``wal_environment``); here are only commands that name those.
-Replicas are made from the archive where that is cheaper than a copy of the leader, which the program decides that runs
-then.
+All functions are pure. The settings contain only commands that point to the directories with the archives' variables
+(``wal_environment``). ``data.from_archive`` decides later if a replica is restored or copied from the leader.
 """
 
 from __future__ import annotations
@@ -24,27 +23,26 @@ from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
 logger = logging.getLogger(__name__)
 
 SUMMARIES_SINCE = {17: 11, 18: 5}
-"""Major → the first minor version that is let summarize its WAL, which increments need. Earlier ones can wait for their
-own summaries for ever when they are to become the primary ("Prevent walsummarizer from getting stuck at a timeline
-switch", PostgreSQL's commit 499d9eabb5698ff6)."""
+"""Major version → first minor version in which we enable the WAL summaries that incremental backups need. Earlier
+versions can wait forever for their summaries during promotion ("Prevent walsummarizer from getting stuck at a timeline
+switch", PostgreSQL commit 499d9eabb5698ff6)."""
 FROM_ARCHIVE = "wal_g"
 STANDBY_FROM_ARCHIVE = "bootstrap_standby_with_wale"
-"""A name of the contract: the operator writes it into Patroni's configuration."""
+"""Fixed by the Spilo contract: the operator writes this name into Patroni's configuration."""
 FROM_LEADER = "basebackup_fast_xlog"
-# These two expand to nothing in a container. All members read the same command, and below a pod's root each has its
-# own folders.
+# All members share this command, but under localkube each has its own root. In a container the variable is empty.
 STANDBY_RESTORE = (
     'envdir "$PGHERD_POD_ROOT/run/etc/wal-e.d/env-standby" "$PGHERD_POD_ROOT/scripts/restore_command.sh" "%f" "%p"'
 )
 
 
 def socket(environment: Environment) -> Path:
-    """Where the archiver of this pod listens."""
+    """Return the socket of this pod's archiver."""
     return environment.paths.sockets(environment.port) / ".s.archiver"
 
 
 def problem(environment: Environment, major: str) -> str:
-    """Why the archive that the variables name cannot be used; empty when it can, or when there is none."""
+    """Return the reason why the configured archive is unusable, or '' if it is usable or absent."""
     found = wal_environment.variables(environment, OWN, major)
     try:
         if found:
@@ -55,7 +53,7 @@ def problem(environment: Environment, major: str) -> str:
 
 
 def postgresql(environment: Environment, major: str) -> dict[str, Any]:
-    """Keys of Patroni's section ``postgresql``, without ``parameters``."""
+    """Return the keys for Patroni's section ``postgresql``, except ``parameters``."""
     section: dict[str, Any] = {
         "create_replica_method": [FROM_LEADER],
         FROM_LEADER: {"command": shlex.quote(f"{environment.paths.scripts}/basebackup.sh"), "retries": 2},
@@ -71,13 +69,13 @@ def postgresql(environment: Environment, major: str) -> dict[str, Any]:
 
 
 def parameters(environment: Environment, major: str, minor: int) -> dict[str, str]:
-    """Of PostgreSQL. Without an archive the command forgets, as the contract says."""
+    """Return the PostgreSQL settings. Without an archive, ``archive_command`` is ``/bin/true``, as in Spilo."""
     found = wal_environment.variables(environment, OWN, major)
     if not found or problem(environment, major):
         return {"archive_command": "/bin/true"}
     folder = wal_environment.folder(environment, OWN)
     command = {"archive_command": archive_command(str(locate(found)), socket(environment), folder)}
-    # What base backups need to have changed blocks only. A server that must not is told so: a manifest may ask for it.
+    # Incremental backups need summaries. Unsafe versions get an explicit "off", because a manifest may enable them.
     if int(major) >= min(SUMMARIES_SINCE):
         command["summarize_wal"] = "on" if minor >= SUMMARIES_SINCE.get(int(major), 0) else "off"
     return command
@@ -96,7 +94,7 @@ def _restore(environment: Environment, archive: str) -> Mapping[str, Any]:
 
 
 def _number(variables: Mapping[str, str], name: str) -> int:
-    """The default for a value that is no number: a pod that does not start would be worse."""
+    """Return the variable's value. Use the default if it is invalid: a pod that cannot start would be worse."""
     try:
         return number(variables, name)
     except ConfigurationError as error:
@@ -105,7 +103,7 @@ def _number(variables: Mapping[str, str], name: str) -> int:
 
 
 def clone(environment: Environment) -> dict[str, Any]:
-    """Keys of Patroni's section ``bootstrap`` for a cluster that begins as a copy; empty for a new one."""
+    """Return a clone's keys for Patroni's section ``bootstrap``; empty for other clusters."""
     if not environment.clone_method:
         return {}
     method, variables = environment.clone_method.lower(), environment.variables
@@ -123,13 +121,13 @@ def clone(environment: Environment) -> dict[str, Any]:
 
 
 def clone_pgpass(environment: Environment) -> Path:
-    """The file with the password of the source."""
+    """Return the password file for the source of a clone."""
     given = environment.variables.get("CLONE_PGPASS")
     return environment.paths.real(given) if given else environment.paths.run_dir / "pgpass-clone"
 
 
 def standby_cluster(environment: Environment, major: str) -> dict[str, Any]:
-    """The section of that name in Patroni's dynamic configuration; empty for a cluster that is no standby."""
+    """Return ``standby_cluster`` for Patroni's dynamic configuration; empty unless the cluster is a standby."""
     archive = bool(wal_environment.variables(environment, STANDBY, major)) and not environment.clone_method
     if environment.standby is None and not archive:
         return {}

@@ -1,18 +1,15 @@
-"""The environment and the machine → Patroni's configuration (spec instance 1.5).
+"""Builds Patroni's configuration from the environment and the machine (spec instance 1.5).
 
-Pure. The values are the contract's; the deviations are these, each because the reference's behaviour stops a cluster or
-loses something in silence:
+All functions are pure. The values are Spilo's, except where those would stop a cluster or silently lose something:
 
-* ``initdb`` options are merged by name (``merge``), and a missing default locale has a substitute (``encoding``);
-* ``unix_socket_directories`` is written out: Patroni's libpq need not share the server's compiled-in default;
-* a library, or the method ``pam``, that this PostgreSQL lacks is left out (``preload``, ``hba``);
-* a user's ``pg_hba`` gets the two lines back without which nothing runs (``hba``);
-* the ``kubernetes`` section holds documented keys only (``dcs``);
-* the watchdog of Patroni (``watchdog``) has a margin of 3 seconds instead of 5, which leaves a slow Patroni more time;
-* a clone that cannot be made refuses to bootstrap, instead of an empty cluster (1.25, 10);
-* from 17.11 and 18.5 on the server keeps summaries of its WAL where it archives (``archiving``).
-
-What the contract offers and this runtime does not do yet, said once in the log when somebody asks for it.
+* ``initdb`` options are merged by name (``merge``), and a missing default locale has a fallback (``encoding``).
+* ``unix_socket_directories`` is explicit, because Patroni's libpq may have a different compiled-in default.
+* Libraries and the ``pam`` method are omitted if this PostgreSQL lacks them (``defaults``).
+* A user's ``pg_hba`` gets the lines that the cluster itself needs (``defaults``).
+* The ``kubernetes`` section contains only documented keys (``dcs``).
+* The watchdog's safety margin is 3 seconds instead of 5, which gives a slow Patroni more time.
+* If cloning fails, the bootstrap fails instead of creating an empty cluster (1.25, 10).
+* From 17.11 and 18.5 on, a server that archives also summarizes its WAL (``archive_settings``).
 """
 
 from __future__ import annotations
@@ -29,14 +26,14 @@ from pgherd_instance.config.merge import merged
 from pgherd_instance.errors import ConfigurationError
 from pgherd_instance.patroni import access
 
-# Seconds between the end of a primary by its watchdog and the moment at which another member may lead. PostgreSQL has
-# to end within them (``postmaster.IMMEDIATE_SHUTDOWN``).
+# Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
+# within this time (``postmaster.IMMEDIATE_SHUTDOWN``).
 SAFETY_MARGIN = 3
 
 
 @dataclass(frozen=True)
 class Configured:
-    """``patroni`` is the content of patroni.yml, ``notes`` are for the log, ``bin_dir`` is PostgreSQL's."""
+    """The content of patroni.yml, warnings for the log, and PostgreSQL's ``bin`` directory."""
 
     patroni: dict[str, Any]
     notes: list[str]
@@ -44,7 +41,7 @@ class Configured:
 
 
 def configure(environment: Environment, machine: Machine) -> Configured:
-    """Raises ConfigurationError when no usable PostgreSQL is installed."""
+    """Build the configuration. Raises ConfigurationError if no usable PostgreSQL is installed."""
     major, installation = choose_version(environment, machine)
     notes = unsupported_features(environment.variables)
     if problem := archive_settings.problem(environment, major):
@@ -58,7 +55,7 @@ def configure(environment: Environment, machine: Machine) -> Configured:
     if environment.pam_oauth2 and not installation.pam:
         notes.append(
             f"PAM_OAUTH2: PostgreSQL {major} of this image has no PAM, so tokens are not accepted; "
-            "people log in with passwords, or with `pgherd login`"
+            "users log in with passwords, or with `pgherd login`"
         )
 
     generated = {
@@ -69,14 +66,14 @@ def configure(environment: Environment, machine: Machine) -> Configured:
     }
     if generated["postgresql"]["parameters"].get("summarize_wal") == "off":
         version = f"{major}.{installation.minor}"
-        notes.append(f"base backups are full ones: with summaries of its WAL, PostgreSQL {version} may fail to lead")
+        notes.append(f"incremental backups are disabled: WAL summaries can block a promotion of PostgreSQL {version}")
     patroni = merged(generated, environment.user)
     patroni["bootstrap"]["initdb"] = options
     notes += locale_notes if not machine.data_version else []
     if user_postgresql.get("pg_hba"):
         patroni["postgresql"]["pg_hba"], added = defaults.complete_hba(user_postgresql["pg_hba"], environment)
         if added:
-            notes.append(f"postgresql.pg_hba lacks what the cluster itself needs; added at its end: {'; '.join(added)}")
+            notes.append(f"postgresql.pg_hba lacks lines that the cluster needs; appended: {'; '.join(added)}")
     _complete_bootstrap_hba(patroni["bootstrap"], environment)
     asked = user_postgresql.get("bin_dir")
     free = not (machine.data_version or machine.cluster_version)
@@ -86,8 +83,7 @@ def configure(environment: Environment, machine: Machine) -> Configured:
 
 
 def membership(environment: Environment) -> dict[str, Any]:
-    """The part that does not depend on PostgreSQL: who this member is, and how the store and other members are
-    reached."""
+    """Return the part that is independent of PostgreSQL: member name, DCS and REST API."""
     return merged(_membership(environment), environment.user)
 
 
@@ -101,8 +97,10 @@ def _membership(environment: Environment) -> dict[str, Any]:
 
 
 def choose_version(environment: Environment, machine: Machine) -> tuple[str, Installation]:
-    """The version of the data folder, else of the cluster's data, else the user's ``bin_dir``, else ``PGVERSION``, else
-    the newest."""
+    """Choose the major version.
+
+    In order of precedence: the data directory, the cluster's data, the user's ``bin_dir``, ``PGVERSION``, the newest.
+    """
     installed = machine.installations
     if not installed:
         raise ConfigurationError(
@@ -122,7 +120,7 @@ def choose_version(environment: Environment, machine: Machine) -> tuple[str, Ins
         return newest, installed[newest]
     if wanted not in installed:
         raise ConfigurationError(
-            subject, f"needs PostgreSQL {wanted}, which is not installed", f"installed are {known}; use one of them"
+            subject, f"needs PostgreSQL {wanted}, which is not installed", f"use an installed version: {known}"
         )
     return wanted, installed[wanted]
 
@@ -148,7 +146,7 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
 
 
 def _dynamic_parameters(machine: Machine) -> dict[str, Any]:
-    """Written to the DCS once, when the cluster is made."""
+    """Return the parameters that are written to the DCS once, at bootstrap."""
     return {
         "archive_mode": "on",
         "archive_timeout": "1800s",
@@ -193,12 +191,12 @@ def _restapi(environment: Environment) -> dict[str, Any]:
 def _postgresql(environment: Environment, machine: Machine, major: str, libraries: list[str]) -> dict[str, Any]:
     paths, minor = environment.paths, machine.installations[major].minor
     scripts = paths.real("/scripts")
-    # CALLBACK_SCRIPT may be a command with arguments; it is handed on as it is.
+    # CALLBACK_SCRIPT may contain arguments, so it is not quoted.
     ours = shlex.join([f"{scripts}/on_role_change.sh", environment.human_role])
     callback = {"on_start": environment.callback, "on_stop": environment.callback} if environment.callback else {}
     command = f"{ours} {environment.callback or 'true'}"
     if environment.clone_method:
-        # Data that were upgraded on their way still lack their statistics.
+        # A clone that was upgraded during bootstrap still needs statistics.
         callback["on_start"] = command
     return {
         "use_unix_socket": True,
@@ -220,7 +218,7 @@ def _postgresql(environment: Environment, machine: Machine, major: str, librarie
 
 
 def _local_parameters(environment: Environment, machine: Machine, libraries: list[str]) -> dict[str, Any]:
-    """Effective at each start; they win over the DCS."""
+    """Return the parameters that apply at each start and override the DCS."""
     tls, paths = environment.tls, environment.paths
     hourly = environment.hourly_logs
     trust = {"ssl_ca_file": tls.ca, "ssl_crl_file": tls.crl}
@@ -254,16 +252,16 @@ def _complete_bootstrap_hba(bootstrap: dict[str, Any], environment: Environment)
         bootstrap["pg_hba"] = [f"hostssl replication {environment.replication.name} all md5", *lines]
 
 
-# Feature → (variables, one of which asks for it; what happens instead).
+# Spilo feature → (variables that request it, what happens instead).
 UNSUPPORTED: Mapping[str, tuple[str, str]] = {
-    "a pause at the target of a clone": ("USE_PAUSE_AT_RECOVERY_TARGET", "the clone takes writes at once"),
+    "pausing a clone at its recovery target": ("USE_PAUSE_AT_RECOVERY_TARGET", "the clone takes writes at once"),
     "log shipping": ("LOG_S3_BUCKET", "the logs stay in the pod"),
-    "extra cron jobs": ("CRONTAB", "none of them runs"),
+    "running extra cron jobs": ("CRONTAB", "none of them runs"),
     "the pooler inside the pod": ("PGBOUNCER_CONFIGURATION", "it is not started"),
     "the AWS elastic address": ("EIP_ALLOCATION", "no address is attached"),
-    "bootstrap users": ("PGPASSWORD_ADMIN", "Patroni 4 dropped them, no user is made"),
+    "creating bootstrap users": ("PGPASSWORD_ADMIN", "Patroni 4 removed this feature"),
 }
-# Set by the operator or by habit, without any effect in the current reference image either.
+# Values that the operator or users commonly set, and that have no effect in Spilo either.
 WITHOUT_EFFECT = frozenset({"[]"})
 
 
@@ -272,5 +270,5 @@ def unsupported_features(variables: Mapping[str, str]) -> list[str]:
     for feature, (names, instead) in UNSUPPORTED.items():
         asked = [name for name in names.split(",") if variables.get(name) and variables[name] not in WITHOUT_EFFECT]
         if asked:
-            found.append(f"{', '.join(asked)}: {feature} is not handled by this version; {instead}")
+            found.append(f"{', '.join(asked)}: {feature} is not supported by this version; {instead}")
     return found

@@ -1,4 +1,4 @@
-"""Where Patroni keeps the cluster's state (spec instance 1.6)."""
+"""Patroni's distributed configuration store, the DCS (spec instance 1.6)."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import yaml
 
 from pgherd_instance.config.environment import Environment
 
-# The first whose variables are present wins, when the Kubernetes API is not used.
+# Unless the Kubernetes API is used, the first of these that has variables is chosen.
 FOREIGN = ("ZOOKEEPER", "EXHIBITOR", "CONSUL", "ETCD3", "ETCD")
 
 
 def section(environment: Environment) -> dict[str, Any]:
-    """The top-level keys of the store and ``namespace``; no store at all is left to the user's configuration."""
+    """Return the DCS section and ``namespace``. If no variable selects a DCS, the user's configuration has to."""
     kubernetes = environment.kubernetes
     if kubernetes is None:
         return _foreign(environment.variables)

@@ -1,11 +1,6 @@
-"""Defaults that follow memory (spec instance 1.7).
+"""PostgreSQL defaults: memory, preloaded libraries, allowed extensions and ``pg_hba`` (spec instance 1.7 to 1.9).
 
-Libraries to preload and extensions that a database owner may create (spec instance 1.8).
-
-A generated entry whose library is not installed is dropped, because PostgreSQL would not start; what a user asks for is
-never dropped.
-
-Who may connect (spec instance 1.9). ``md5`` also accepts SCRAM verifiers.
+A default library that is not installed is omitted, because PostgreSQL would not start. A user's libraries never are.
 """
 
 from __future__ import annotations
@@ -17,7 +12,7 @@ from pgherd_instance.config.environment import Environment
 
 
 def shared_buffers(memory_mb: int, *, kubernetes: bool) -> str:
-    """A fifth of the memory on Kubernetes, a quarter elsewhere."""
+    """Return a fifth of the memory on Kubernetes, and a quarter elsewhere."""
     return f"{memory_mb // (5 if kubernetes else 4)}MB"
 
 
@@ -49,17 +44,21 @@ EXTRAS = (
 
 
 def libraries(installed: frozenset[str], *, pg_mon: bool) -> tuple[list[str], list[str]]:
-    """(to preload, wanted but not installed), each in order."""
+    """Return the default libraries in load order, split into (installed, missing)."""
     wanted = [*BASE, *(extra.name for extra in EXTRAS if extra.preloaded), *(["pg_mon"] if pg_mon else [])]
     return [name for name in wanted if name in installed], [name for name in wanted if name not in installed]
 
 
 def extensions() -> list[str]:
+    """Return the extensions that a database owner may create."""
     return [*EXTENSIONS, *(extra.name for extra in EXTRAS if extra.allowed)]
 
 
 def hba_lines(environment: Environment, *, pam: bool) -> list[str]:
-    """First match wins. ``pam`` says that the server knows the method; without it the line would stop the server."""
+    """Return the default ``pg_hba`` lines. The first match wins, and ``md5`` also accepts SCRAM verifiers.
+
+    ``pam`` is True if the server supports that method. Otherwise a ``pam`` line would keep it from starting.
+    """
     human = f"+{environment.human_role}"
     replication = environment.replication.name
     with_pam = bool(environment.pam_oauth2) and pam
@@ -82,10 +81,10 @@ def hba_lines(environment: Environment, *, pam: bool) -> list[str]:
 
 
 def complete_hba(user: Sequence[str], environment: Environment) -> tuple[list[str], list[str]]:
-    """(the user's lines, then what the cluster itself cannot do without; the lines that were added).
+    """Append the lines that the cluster needs to the user's. Return (all lines, added lines).
 
-    The reference takes the list as it is. Without a ``local`` line Patroni cannot reach its own server and without a
-    replication line no replica can join, so both are added at the end, where they take nothing from the user's lines.
+    Spilo uses the list unchanged. But Patroni needs a ``local`` line to reach its server, and replicas need a
+    replication line. At the end of the list they override none of the user's lines.
     """
     replication = environment.replication.name
     added = []

@@ -1,10 +1,9 @@
-"""UTF-8 and the locale of a new cluster, whatever locales the machine has (spec instance 1.5, 1.24).
+"""Encoding and locale of a new cluster (spec instance 1.5, 1.24).
 
-The contract's default is ``en_US.UTF-8``; an image that follows it has that locale. Where it is missing and nobody
-asked for it by name, the order is C.UTF-8 of the C library, then the builtin provider's C.UTF-8 (PostgreSQL 17 and
-newer), then the locale C with encoding UTF8. A locale that somebody asked for is never replaced, because it decides how
-text sorts: the log says that it is missing, and initdb refuses it. Only a new cluster is concerned; a replica copies
-its primary.
+Spilo's default is ``en_US.UTF-8``. If the machine lacks it, the fallbacks are the C library's C.UTF-8, the builtin
+provider's C.UTF-8 (PostgreSQL 17 and later), and locale C with encoding UTF8. An explicitly requested locale is never
+replaced, because it determines the sort order: a warning is logged and initdb fails. Replicas are not affected, because
+they copy the primary.
 """
 
 from __future__ import annotations
@@ -17,24 +16,24 @@ from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.merge import Option, initdb_options, option_name
 
 C_UTF8 = "C.UTF-8"
-# With one of these in the list Patroni would give up the bootstrap.
+# Patroni aborts the bootstrap if it finds one of these options.
 REFUSED = frozenset({"pgdata", "nosync", "pwfile", "sync-only", "version"})
 LOCALE_OPTIONS = frozenset({"locale", "lc-collate", "lc-ctype"})
 
 
 def candidates(environment: Environment) -> list[str]:
-    """The locales whose existence matters."""
+    """Return the locales to look for on the machine."""
     return [C_UTF8, environment.initdb_locale, *_asked(_user_options(environment))]
 
 
 def initdb(environment: Environment, machine: Machine, major: int) -> tuple[list[Option], list[str]]:
-    """(options of initdb, notes for the log)."""
+    """Return (initdb options, warnings for the log)."""
     user = _user_options(environment)
     wanted = _locale(environment, machine, major)
     generated: list[Option] = [{"encoding": "UTF8"}, *wanted, "data-checksums"]
     asked = [*_asked(user), *([environment.initdb_locale] if environment.initdb_locale_given else [])]
     notes = [
-        f"initdb: the locale {name} is not installed, so no new cluster can be made with it; install it"
+        f"initdb: the locale {name} is not installed, so a new cluster cannot use it; install it"
         for name in asked
         if name not in machine.locales
     ]
@@ -43,7 +42,7 @@ def initdb(environment: Environment, machine: Machine, major: int) -> tuple[list
         notes.append(f"initdb: the locale {environment.initdb_locale} is not installed; a new cluster gets {chosen}")
     refused = [option_name(option) for option in user if option_name(option) in REFUSED]
     if refused:
-        notes.append(f"initdb: {', '.join(refused)}: Patroni sets these options itself and refuses them; left out")
+        notes.append(f"initdb: {', '.join(refused)}: Patroni sets these options itself; ignored")
     user = [option for option in user if option_name(option) not in REFUSED]
     if not user:
         return generated, notes

@@ -1,8 +1,8 @@
-"""The Spilo environment contract, parsed (spec instance 1.4, 1.24).
+"""Parses the environment variables of the Spilo contract (spec instance 1.4, 1.24).
 
-One frozen value per group of variables. Parsing is pure: a mapping goes in, and every fault names its variable and the
-cure. A boolean is off for ``false``, ``0``, ``no``, ``off`` and the empty string, whatever the case, and on for any
-other text (the reference takes ``"false"`` for on: 1.25, 9). Passwords are kept out of ``repr``.
+Parsing is pure, and every error names the variable and the fix. A boolean is off for ``false``, ``0``, ``no``, ``off``
+(case-insensitive) and the empty string, and on for anything else. Spilo treats ``"false"`` as on (1.25, 9). Passwords
+are kept out of ``repr``.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Role:
 
 @dataclass(frozen=True)
 class Tls:
-    """Paths of the contract; ``contents`` maps such a path to a PEM text that arrived in the environment."""
+    """Paths of the TLS files. ``contents`` maps a path to PEM text that was passed in the environment."""
 
     certificate: str
     key: str
@@ -44,7 +44,7 @@ class Tls:
 
 @dataclass(frozen=True)
 class Kubernetes:
-    """How Patroni keeps its state in Kubernetes. ``settings`` are the documented keys that need no treatment."""
+    """Settings for Kubernetes as Patroni's DCS. ``settings`` are passed on unchanged."""
 
     use_endpoints: bool
     labels: Mapping[str, str]
@@ -63,7 +63,7 @@ class Standby:
 
 @dataclass(frozen=True)
 class Environment:
-    """``variables`` is the whole mapping, for what is only handed on (service discovery, the other DCS)."""
+    """The parsed contract. ``variables`` is the raw environment, for values that are only passed on."""
 
     scope: str
     name: str
@@ -101,7 +101,7 @@ def is_on(text: str) -> bool:
 
 
 def with_secret_files(variables: Mapping[str, str]) -> dict[str, str]:
-    """``<NAME>_FILE`` names a file with the password; the variable itself wins. Raises ConfigurationError."""
+    """Read passwords from ``<NAME>_FILE`` unless ``<NAME>`` is set. Raises ConfigurationError."""
     merged = dict(variables)
     for name in SECRET_FILES:
         path = variables.get(f"{name}_FILE")
@@ -116,11 +116,11 @@ def with_secret_files(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def parse(variables: Mapping[str, str]) -> Environment:
-    """Read the contract. Raises ConfigurationError that names the variable."""
+    """Parse the variables. Raises ConfigurationError with the name of an invalid one."""
     get = variables.get
     root = get("PGHERD_POD_ROOT", "")
     if root and not root.startswith("/"):
-        raise ConfigurationError("PGHERD_POD_ROOT", f"{root} is not an absolute path", "give an absolute path")
+        raise ConfigurationError("PGHERD_POD_ROOT", f"{root} is not an absolute path", "use an absolute path")
     paths = _paths(variables, root)
     scope = get("SCOPE") or "dummy"
     name = get("HOSTNAME") or ""
@@ -164,7 +164,7 @@ def parse(variables: Mapping[str, str]) -> Environment:
 
 
 def host_port(host: str, port: int) -> str:
-    """IPv6 addresses in brackets."""
+    """Return ``host:port``, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
@@ -184,7 +184,7 @@ def _paths(variables: Mapping[str, str], root: str) -> Paths:
 def _port(variables: Mapping[str, str], name: str, default: int) -> int:
     text = variables.get(name) or str(default)
     if not text.isdecimal() or not 0 < int(text) < 65536:
-        raise ConfigurationError(name, f"{text!r} is not a port", "give a number between 1 and 65535")
+        raise ConfigurationError(name, f"{text!r} is not a port", "use a number between 1 and 65535")
     return int(text)
 
 
@@ -193,7 +193,7 @@ def _bytes(variables: Mapping[str, str], name: str) -> int | None:
     if not text:
         return None
     if not text.isdecimal() or int(text) == 0:
-        raise ConfigurationError(name, f"{text!r} is not a number of bytes", "give a positive number of bytes")
+        raise ConfigurationError(name, f"{text!r} is not a number of bytes", "use a positive number of bytes")
     return int(text)
 
 
@@ -201,7 +201,7 @@ def _pam(text: str) -> str:
     words = text.split()
     if words and (len(words) < 2 or not words[0].startswith("https://")):
         raise ConfigurationError(
-            "PAM_OAUTH2", "needs an https address and at least one more word", "correct it, or leave it empty"
+            "PAM_OAUTH2", "needs an https URL followed by the field with the user name", "correct it, or leave it empty"
         )
     return text
 
@@ -228,7 +228,7 @@ def _standby(variables: Mapping[str, str]) -> Standby | None:
 
 
 def _labels(variables: Mapping[str, str], name: str, default: Mapping[str, str]) -> Mapping[str, str]:
-    """A JSON map of strings. The reference falls back in silence; a wrong label selects other objects, so we refuse."""
+    """Parse a JSON map of strings. Unlike Spilo, reject an invalid one: the default could select other objects."""
     text = variables.get(name, "")
     if not text:
         return default
@@ -264,7 +264,7 @@ def _kubernetes(variables: Mapping[str, str]) -> Kubernetes | None:
         use_endpoints=not is_on(get("KUBERNETES_USE_CONFIGMAPS", "")),
         labels=_labels(variables, "KUBERNETES_LABELS", {"application": "spilo"}),
         bootstrap_labels=_labels(variables, "KUBERNETES_BOOTSTRAP_LABELS", {}),
-        # It makes Patroni talk https to the addresses behind the API server; a kubeconfig may say otherwise.
+        # Bypassing uses https to the API server's endpoints, which may contradict a kubeconfig.
         bypass_api_service=get("KUBERNETES_BYPASS_API_SERVICE", "true") == "true" and not kubeconfig,
         context=get("PATRONI_KUBERNETES_CONTEXT", ""),
         settings=settings,
@@ -283,7 +283,7 @@ def _tls(variables: Mapping[str, str]) -> Tls:
         return path
 
     def given(pair: tuple[str, str], name: str) -> str:
-        """Contents count only when certificate and key are both given."""
+        """Return the content only if both certificate and key are set."""
         return get(name, "") if all(map(get, pair)) else ""
 
     server = ("SSL_CERTIFICATE", "SSL_PRIVATE_KEY")

@@ -1,4 +1,4 @@
-"""What was found on the machine, as one frozen value, so that the rest can be pure."""
+"""Facts about the machine, collected in one frozen value so that the rest of the configuration is pure."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.paths import Paths
 
 MEBIBYTE = 1024 * 1024
-# On a shared machine the pod's limit is not enforced; without a word from the node a pod must not take it all.
+# Default for a pod that runs as a plain process. No limit is enforced there, and it must not take all the memory.
 POD_PROCESS_MEMORY = 1024 * MEBIBYTE
-# It starts the program that asks who a token belongs to (token_login.py).
+# This PAM module runs token_login.py.
 PAM_MODULE = "usr/lib/*/security/pam_exec.so"
 CGROUP_V1 = Path("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 CGROUP_V2 = Path("/sys/fs/cgroup/memory.max")
@@ -25,8 +25,7 @@ CGROUP_V2 = Path("/sys/fs/cgroup/memory.max")
 
 @dataclass(frozen=True)
 class Installation:
-    """One major version: where its programs are, the libraries in its library folder, whether people can be
-    authenticated by PAM with it, and its minor version, which is 0 when the server does not tell."""
+    """One installed major version. ``pam`` is True if it supports PAM logins. ``minor`` is 0 if unknown."""
 
     bin_dir: str
     libraries: frozenset[str]
@@ -36,8 +35,11 @@ class Installation:
 
 @dataclass(frozen=True)
 class Machine:
-    """``memory_mb`` in MiB; ``data_version`` is '' when the data folder is empty; ``cluster_version`` is then that of
-    the data to copy (``cluster``), if there are any; ``locales`` are those that were asked for and exist."""
+    """The observed machine.
+
+    ``memory_mb`` is in MiB. If the data directory is empty, ``data_version`` is '' and ``cluster_version`` is the
+    version of the data to copy, if any. ``locales`` are the requested locales that exist.
+    """
 
     memory_mb: int
     data_version: str
@@ -48,7 +50,7 @@ class Machine:
 
 
 def observe(environment: Environment, locales: Iterable[str]) -> Machine:
-    """Look at the machine. Raises nothing: what is missing is absent from the value."""
+    """Inspect the machine. Never raises: anything that is missing is left out of the result."""
     paths = environment.paths
     return Machine(
         memory_mb=memory(environment) // MEBIBYTE,
@@ -60,7 +62,7 @@ def observe(environment: Environment, locales: Iterable[str]) -> Machine:
 
 
 def memory(environment: Environment) -> int:
-    """The least of physical memory, the cgroup's limit and the node's word, in bytes (spec instance 1.7)."""
+    """Return the minimum of physical memory, cgroup limit and ``PGHERD_MEMORY_LIMIT``, in bytes (spec instance 1.7)."""
     physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     found = (environment.memory_limit, cgroup_limit(CGROUP_V1, CGROUP_V2))
     limits = [physical, *(limit for limit in found if limit)]
@@ -70,7 +72,7 @@ def memory(environment: Environment) -> int:
 
 
 def cgroup_limit(v1: Path, v2: Path) -> int | None:
-    """The limit in bytes; None for the word ``max``, for garbage and where there is none."""
+    """Return the limit in bytes, or None if it is ``max``, invalid or missing."""
     try:
         text = (v1 if v1.exists() else v2).read_text().strip()
     except OSError:
@@ -86,7 +88,7 @@ def data_version(data: Path) -> str:
 
 
 def installations(paths: Paths) -> dict[str, Installation]:
-    """Every major below ``/usr/lib/postgresql`` that has a server."""
+    """Return every major version in ``/usr/lib/postgresql`` that has a server binary."""
     found: dict[str, Installation] = {}
     module = any(paths.real("/").glob(PAM_MODULE))
     try:
@@ -111,13 +113,13 @@ def _minor(bin_dir: Path) -> int:
 
 
 def _libraries(bin_dir: Path) -> frozenset[str]:
-    """Names without ``.so``; Debian keeps them in ``lib``, other builds in ``lib/postgresql``."""
+    """Return library names without ``.so``. Debian keeps them in ``lib``, other builds in ``lib/postgresql``."""
     lib = bin_dir.resolve().parent / "lib"
     return frozenset(file.stem for folder in (lib, lib / "postgresql") for file in folder.glob("*.so"))
 
 
 def _knows_pam(bin_dir: Path) -> bool:
-    """A line with the method ``pam`` makes a server without PAM refuse the whole pg_hba.conf."""
+    """Return True if the server was built with PAM. Otherwise one ``pam`` line invalidates all of pg_hba.conf."""
     try:
         answer = subprocess.run([bin_dir / "pg_config", "--configure"], capture_output=True, text=True, check=True)
     except (OSError, subprocess.CalledProcessError):

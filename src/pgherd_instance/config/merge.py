@@ -1,4 +1,4 @@
-"""How a user's configuration is laid over the generated one (spec instance 1.5, 1.24)."""
+"""Merges the user's configuration into the generated one (spec instance 1.5, 1.24)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 
 def merged(generated: Mapping[str, Any], user: Mapping[str, Any]) -> dict[str, Any]:
-    """Mappings merge key by key, a user's list replaces, a user's null leaves the generated value in place."""
+    """Merge mappings key by key. A user's list replaces the generated one, and null keeps the generated value."""
     result = dict(generated)
     for key, value in user.items():
         mine = result.get(key)
@@ -28,8 +28,8 @@ def option_name(option: Option) -> str:
 def initdb_options(generated: Sequence[Option], user: Sequence[Option]) -> list[Option]:
     """Merge initdb's options by name, so that a user's list does not lose UTF-8 and data checksums.
 
-    The reference replaces the whole list (1.24, marked BETTER). A flag with the value ``false`` switches the generated
-    one off, ``no-locale`` takes the place of ``locale`` and ``no-data-checksums`` that of ``data-checksums``.
+    Spilo replaces the whole list (1.24). A flag set to ``false`` removes the generated flag. ``no-locale`` replaces
+    ``locale``, and ``no-data-checksums`` replaces ``data-checksums``.
     """
     options: dict[str, Option] = {option_name(option): option for option in generated}
     for option in user:

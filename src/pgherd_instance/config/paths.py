@@ -1,11 +1,10 @@
-"""Where things are.
+"""Paths in the pod.
 
-The contract names absolute paths (spec instance 1.1). Where the pod is a process tree without a mount
-namespace, the node gives the pod a folder in ``PGHERD_POD_ROOT`` and every absolute path of the contract lies below it.
-Without that variable, as in a container, a path is itself.
+The Spilo contract uses absolute paths (spec instance 1.1), which are valid as they are in a container. A pod that runs
+without a mount namespace gets a directory in ``PGHERD_POD_ROOT``, and all paths are resolved below it.
 
-Unix sockets are the exception: the kernel allows 107 bytes for their path, a pod's folder may be deeper, so a short
-private folder takes their place then and ``/run/postgresql`` becomes a link to it.
+Unix sockets are the exception, because the kernel limits their path to 107 bytes. If the pod's directory is too deep,
+sockets go into a short private directory, and ``/run/postgresql`` links to it.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ SOCKET_NAME = ".s.PGSQL."
 
 @dataclass(frozen=True)
 class Paths:
-    """``root`` is the pod's folder, None in a container; the others are contract paths, not yet resolved."""
+    """Unresolved paths of the contract. ``root`` is the pod's directory, or None in a container."""
 
     root: Path | None = None
     home: str = "/home/postgres"
@@ -32,7 +31,7 @@ class Paths:
     run: str = "/run"
 
     def real(self, path: str | PurePosixPath) -> Path:
-        """A path of the contract on this machine. A path that lies below the root already stays as it is."""
+        """Resolve a path of the contract on this machine. A path that is already below the root is unchanged."""
         given = Path(path)
         if self.root is None or given.is_relative_to(self.root) or not given.is_absolute():
             return given
@@ -60,7 +59,7 @@ class Paths:
 
     @property
     def pgpass(self) -> Path:
-        """In the pod's own folder even when the socket is not: it holds a password."""
+        """The password file. It stays in the pod's directory even if the socket does not."""
         promised = self.run_dir / "postgresql"
         return (promised if self.sockets(65535) == promised else self.run_dir) / "pgpass"
 
@@ -70,14 +69,14 @@ class Paths:
 
     @property
     def user_programs(self) -> Path:
-        """Where the pod finds ``patronictl`` and ``psql``; written only below a root, an image brings its own."""
+        """The directory of ``patronictl`` and ``psql``. Written only below a pod root; an image has its own."""
         return self.real("/usr/bin")
 
     def bin_dir(self, major: str) -> Path:
         return self.real(f"/usr/lib/postgresql/{major}/bin")
 
     def sockets(self, port: int) -> Path:
-        """The folder of PostgreSQL's Unix socket, always short enough for one."""
+        """Return the directory of PostgreSQL's Unix socket, which is always short enough."""
         wanted = self.run_dir / "postgresql"
         if len(os.fsencode(wanted / f"{SOCKET_NAME}{port}")) <= SOCKET_PATH_LIMIT:
             return wanted

@@ -1,6 +1,6 @@
-"""What Patroni, and through it PostgreSQL, archive commands and callbacks, see of the environment.
+"""The environment of Patroni, which PostgreSQL, archive commands and callbacks inherit.
 
-A white list (spec instance 1.2): secrets and a user's own variables stay out of the server's reach.
+An allowlist keeps secrets and the user's own variables away from the server (spec instance 1.2).
 """
 
 from __future__ import annotations
@@ -11,17 +11,17 @@ from pgherd_instance.server.connection import PATRONI_YML
 
 PREFIXES = ("KUBERNETES_SERVICE", "KUBERNETES_PORT", "KUBERNETES_ROLE", "PGHERD_")
 NAMES = (
-    "POD_IP", "POD_NAMESPACE", "HOSTNAME", "PATH", "PGHOME", "LC_ALL", "ENABLE_PG_MON",  # the contract's
-    "KUBECONFIG", "PYTHONPATH", "PYTHONUNBUFFERED", "TZ", "TMPDIR",  # where the pod is a process of the machine
+    "POD_IP", "POD_NAMESPACE", "HOSTNAME", "PATH", "PGHOME", "LC_ALL", "ENABLE_PG_MON",  # as in Spilo
+    "KUBECONFIG", "PYTHONPATH", "PYTHONUNBUFFERED", "TZ", "TMPDIR",  # for pods that run as plain processes
 )  # fmt: skip
 SERVICE = ("KUBERNETES_SERVICE", "KUBERNETES_PORT")
 
 
 def patroni_environment(environment: Environment, bin_dir: str) -> dict[str, str]:
-    """``LC_ALL`` is made a UTF-8 locale that exists; a kubeconfig excludes the service account of the machine.
+    """Return Patroni's environment, with ``LC_ALL`` set to an installed UTF-8 locale.
 
-    Patroni prefers a service account over ``KUBECONFIG``. A node that gives a kubeconfig may itself run in a pod of
-    some other cluster, whose API server must not be asked.
+    With ``KUBECONFIG``, the service account's variables are removed, because Patroni would prefer them. The node may
+    itself run in a pod of another Kubernetes cluster, whose API server must not be contacted.
     """
     given = environment.variables
     kept = {name: value for name, value in given.items() if name in NAMES or name.startswith(PREFIXES)}
@@ -35,7 +35,7 @@ def patroni_environment(environment: Environment, bin_dir: str) -> dict[str, str
         **kept,
         "PATH": ":".join(search),
         "HOME": str(paths.real(paths.home)),
-        # What connects from inside the server without naming a host (pg_cron, dblink) finds this server.
+        # Connections from inside the server that name no host (pg_cron, dblink) reach this server.
         "PGHOST": str(paths.sockets(environment.port)),
         "PYTHONUTF8": "1",
         "PYTHONWARNINGS": "ignore::FutureWarning",

@@ -1,14 +1,16 @@
-"""Which archive a pod uses: variables of the contract → variables of ``pgarchive`` and WAL-G (spec instance 1.11).
+"""Translates Spilo's archive variables into those of ``pgarchive`` and WAL-G (spec instance 1.11).
 
-There are up to three archives, told apart by the beginning of the names: the cluster's own (no beginning), the source
-of a clone (``CLONE_``), the source of a standby cluster (``STANDBY_``). The variables of each stand in a folder with
-one file per variable, because neither Patroni nor PostgreSQL may see them. ``WALE_…`` counts where there is no
-``WALG_…`` of the same name.
+A pod has up to three archives: its own (variables without a prefix), the source of a clone (``CLONE_``), and the source
+of a standby cluster (``STANDBY_``). Patroni and PostgreSQL must not see these variables, so each archive gets a
+directory with one file per variable. ``WALE_…`` applies unless the matching ``WALG_…`` is set.
 
-Deviations from the reference, each from the list of its defects (1.25): every variable of a store is handed on, not a
-chosen few (11); an archive in the same bucket as the cluster's own needs no credentials of its own, so that a clone
-takes no more than a name; an endpoint of one's own switches the encryption by S3 off unless it is asked for (2); an
-explicit way of addressing wins (12); Azure has a container of the operator's (4).
+Differences from Spilo, with their numbers in spec instance 1.25:
+
+* All variables of a store are passed on, not just a selection (11).
+* An archive in the cluster's own bucket needs no separate credentials, so a clone needs only a name.
+* A custom endpoint disables S3 server-side encryption unless it is requested (2).
+* An explicit addressing style takes precedence (12).
+* The operator can set the Azure container (4).
 """
 
 from __future__ import annotations
@@ -33,33 +35,33 @@ _BUCKETS = {
     "SWIFT": ("swift", ("WAL_SWIFT_BUCKET",)),
     "AZ": ("azure", ("WAL_AZ_CONTAINER",)),
 }
-"""Kind of store → (scheme, variables that name its bucket), in the order in which they are looked for."""
+"""Kind of store → (scheme, variables that name its bucket), in order of precedence."""
 ON_THIS_MACHINE = "on-this-machine"
-"""A bucket of this name is the folder that the node names in the variable below. So a cluster on one machine is
-archived and cloned by the same manifests and settings as with a store."""
+"""This bucket name stands for the directory in ``PGHERD_BUCKETS``. A cluster on one machine can thus be archived and
+cloned with the same manifests and settings as with an object store."""
 FOLDER = "PGHERD_BUCKETS"
 ARCHIVED = "PGHERD_ARCHIVE"
-"""``false``: this cluster has no archive of its own, whatever other variables name one."""
+"""``false`` disables the cluster's own archive, regardless of other variables."""
 FILES = (
     "WALG_S3_CA_CERT_FILE", "GOOGLE_APPLICATION_CREDENTIALS", "GOOGLE_SERVICE_ACCOUNT", "AWS_WEB_IDENTITY_TOKEN_FILE",
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "AZURE_FEDERATED_TOKEN_FILE", "WALG_LIBSODIUM_KEY_PATH",
     "WALG_PGP_KEY_PATH",
 )  # fmt: skip
-"""Variables that name a file of the pod."""
+"""Variables that contain the path of a file in the pod."""
 _IDENTITY = re.compile(
     r"AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|SECURITY_TOKEN|ROLE_\w+|WEB_IDENTITY_\w+|CONTAINER_\w+)"
     r"|AZURE_(STORAGE_ACCESS_KEY|STORAGE_SAS_TOKEN|CLIENT_\w+|TENANT_ID|FEDERATED_TOKEN_FILE|OBJECT_ID)"
     r"|GOOGLE_(APPLICATION_CREDENTIALS|SERVICE_ACCOUNT\w*)"
 )
-"""Variables that say as whom a store is asked."""
+"""Variables with credentials."""
 _ADDRESS = re.compile(r"(AWS|AZURE|GOOGLE|GCS)_\w+|WALG_S3_CA_CERT_FILE|WAL[EG]_S3_ENDPOINT")
-"""Variables that say where a store is, and those above."""
+"""Variables with a store's address or credentials."""
 _DIRECTIONS = "north|south|east|west|central|northeast|northwest|southeast|southwest"
 _REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
 
 
 def folder(environment: Environment, archive: str) -> Path:
-    """Where the variables of an archive stand. The names are the contract's."""
+    """Return the directory with an archive's variables. The names are Spilo's."""
     endings = {
         OWN: "env",
         CLONE: f"env-clone-{environment.variables.get('CLONE_SCOPE', '')}",
@@ -69,10 +71,10 @@ def folder(environment: Environment, archive: str) -> Path:
 
 
 def variables(environment: Environment, archive: str, version: str) -> Mapping[str, str]:
-    """All that reaches this archive; empty when there is none.
+    """Return all variables needed to access the archive; empty if it is not configured.
 
-    ``version``: the major version whose folder it is. A clone's may be in any (``CLONE_PGVERSION`` names it), so it
-    has none.
+    ``version`` selects the directory of a major version. It is ignored for a clone, whose source may have any version
+    unless ``CLONE_PGVERSION`` is set.
     """
     if archive == OWN and not is_on(environment.variables.get(ARCHIVED, "true")):
         return {}
@@ -100,20 +102,20 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
 
 
 def has_folder(variables: Mapping[str, str]) -> bool:
-    """False for the archive of a major version that the cluster never had, where archives are folders.
+    """Return False if the archive is on a file system and the cluster never had this major version.
 
-    An object store has no folders, so nothing has to be there. If even the folder above is missing, its volume may not
-    be mounted: whoever opens the archive is told that.
+    Object stores have no directories, so the result is True. It is also True if the parent directory is missing: the
+    volume may not be mounted, and opening the archive reports that.
     """
     folder = Path(variables.get("WALG_FILE_PREFIX", "/"))
     return folder.is_dir() or not folder.parent.is_dir()
 
 
 def _inherited(own: Mapping[str, str], given: Mapping[str, str]) -> Mapping[str, str]:
-    """The variables that an archive in the cluster's own bucket takes from the cluster's own archive.
+    """Return the variables that an archive in the cluster's bucket inherits from the cluster's own archive.
 
-    With another address it is another store, although the buckets have the same name, and takes nothing. An identity of
-    its own replaces the cluster's whole identity. The operator gives one to each clone where ``irsa_role_arn`` is set.
+    A different address means a different store, even if the bucket has the same name, so nothing is inherited. Separate
+    credentials replace all of the cluster's. The operator sets them for every clone if ``irsa_role_arn`` is set.
     """
     differing = [name for name, value in given.items() if value != own.get(name)]
     if any(_ADDRESS.fullmatch(name) and not _IDENTITY.fullmatch(name) for name in differing):
@@ -129,14 +131,14 @@ def _is_in_own_bucket(environment: Environment, prefix: str, version: str) -> bo
 
 
 def _given(variables: Mapping[str, str], archive: str) -> Mapping[str, str]:
-    """The variables of one archive, without the beginning of their names. None is inherited."""
+    """Return one archive's own variables, without the prefix of their names."""
     given = {name.removeprefix(archive): value for name, value in variables.items() if name.startswith(archive)}
     renamed = {name.replace("WALE_", "WALG_", 1): value for name, value in given.items() if name.startswith("WALE_")}
     return {**renamed, **given}
 
 
 def _location(environment: Environment, given: Mapping[str, str], archive: str, version: str) -> tuple[str, str] | None:
-    """(variable, value), such as ``WALG_S3_PREFIX``. A whole prefix wins over a bucket."""
+    """Return the name and value of a variable such as ``WALG_S3_PREFIX``. An explicit prefix overrides a bucket."""
     for kind, (scheme, buckets) in _BUCKETS.items():
         name = f"WALG_{kind}_PREFIX"
         prefix = given.get(name) or (given.get("WALG_GCS_PREFIX") if kind == "GS" else "")
@@ -160,7 +162,7 @@ def _before(environment: Environment, given: Mapping[str, str], archive: str) ->
 
 
 def _s3(found: Mapping[str, str], prefix: str) -> Mapping[str, str]:
-    """What the reference derives for S3 and its imitations."""
+    """Return the variables that Spilo derives for S3 and compatible stores."""
     derived = {}
     endpoint = next((found[name] for name in ENDPOINTS if found.get(name)), "")
     old = found.get("WALG_S3_ENDPOINT", "")
@@ -182,8 +184,7 @@ def _s3(found: Mapping[str, str], prefix: str) -> Mapping[str, str]:
 
 
 def write(place: Path, found: Mapping[str, str]) -> None:
-    """One file per variable, for this user only: there are keys among them. Files of variables that are gone go,
-    too."""
+    """Write one file per variable and remove stale files. Only this user can read them, because some contain keys."""
     place.mkdir(mode=0o700, parents=True, exist_ok=True)
     place.chmod(0o700)
     for file in place.iterdir():
@@ -192,6 +193,6 @@ def write(place: Path, found: Mapping[str, str]) -> None:
     for name, value in found.items():
         aside = place / f".{name}"
         with os.fdopen(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as stream:
-            # A variable is one line. PGP keys have several, and both WAL-G and pgarchive read them in this form, too.
+            # A value must be one line. WAL-G and pgarchive both accept PGP keys with escaped line breaks.
             stream.write(value.strip().replace("\n", "\\n"))
         aside.rename(place / name)

@@ -1,7 +1,7 @@
-"""A replica copied from the leader (spec instance 1.15).
+"""Creates a replica by copying the leader (spec instance 1.15).
 
-``pg_basebackup -X stream`` with its temporary slot: no WAL is lost while a long copy runs, and no segment size has to
-be known. Patroni gives ``--scope --role --datadir --connstring --retries`` and a pgpass file.
+``pg_basebackup -X stream`` uses a temporary slot, so no WAL is lost during a long copy and the segment size need not be
+known. Patroni passes ``--scope --role --datadir --connstring --retries`` and a pgpass file.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ logger = logging.getLogger(__name__)
 
 PAUSE = 10.0
 COPIED = re.compile(r"\s*(\d+)/(\d+) kB ")
-"""A line of ``pg_basebackup --progress``, which writes one each second."""
+"""The line that ``pg_basebackup --progress`` writes every second."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Returns 0 when the copy is complete, else 1, so that Patroni tries its next method."""
+    """Return 0 if the copy is complete. Otherwise return 1, and Patroni tries its next method."""
     parser = argparse.ArgumentParser(prog="basebackup.sh")
     parser.add_argument("--datadir", type=Path, required=True)
     parser.add_argument("--connstring", required=True)
@@ -41,7 +41,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def copy(data: Path, connstring: str, retries: int) -> bool:
-    """Whether ``data`` is a whole copy of the server that ``connstring`` names. What was there before is removed."""
+    """Replace the contents of ``data`` with a copy of the server at ``connstring``. Return True on success."""
     for attempt in range(retries + 1):
         if attempt:
             time.sleep(PAUSE * attempt)

@@ -1,9 +1,8 @@
-"""The first data of a cluster, copied from another one: from its archive as it was at a moment, or from its primary as
-it is now (spec instance 1.16).
+"""Bootstraps a cluster from another cluster's archive or running primary (spec instance 1.16).
 
-Patroni calls it with ``--scope`` and ``--datadir``. What it leaves is a data directory that is consistent and ready to
-be started, of the major version that the pod has (:mod:`pgherd_instance.data.copied_data`). It fails where the source
-cannot be had: an empty cluster in its place would be a lie.
+Patroni passes ``--scope`` and ``--datadir``. The result is a consistent data directory of the pod's major version
+(:mod:`pgherd_instance.data.copied_data`). If the source is unavailable, the bootstrap fails and never falls back to an
+empty cluster.
 """
 
 from __future__ import annotations
@@ -37,12 +36,12 @@ from pgherd_instance.upgrade.place import major_of
 logger = logging.getLogger(__name__)
 
 OLDEST = 10
-"""The first major whose archive is looked for. Before it versions had two numbers."""
+"""Oldest major version whose archive is searched. Earlier major versions had two-part numbers."""
 RESTORE_COMMAND = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
 
 
 def from_primary(arguments: Sequence[str]) -> int:
-    """``clone_with_basebackup``: a copy of the running source. Returns 1 when it could not be made."""
+    """``clone_with_basebackup``: copy the running source. Return 1 on failure."""
     parser = argparse.ArgumentParser(prog="clone_with_basebackup.sh")
     parser.add_argument("--datadir", type=Path, required=True)
     parser.add_argument("--connstring", required=True)
@@ -56,24 +55,24 @@ def from_primary(arguments: Sequence[str]) -> int:
         if not basebackup.copy(copy.place.data, options.connstring, retries=2):
             return 1
     if major_of(copy.place.data) != copy.target or timelines.unused(copy.target):
-        # The WAL that it needs came with it.
+        # The copy includes all the WAL that it needs.
         copy.end_recovery({"restore_command": "false"}, without_archives(os.environ))
     copy.complete()
     return 0
 
 
 def without_archives(environment: Mapping[str, str]) -> dict[str, str]:
-    """The pod's environment may name the clone's own archive. The data do not come from there."""
+    """Return the environment without archive locations, which may point to the clone's own archive."""
     return {name: value for name, value in environment.items() if not re.fullmatch(r"WAL[EG]_\w+_PREFIX", name)}
 
 
 def _server_version(connstring: str) -> str | None:
-    """The major version of the source; None when it does not answer, which the copy will say."""
+    """Return the source's major version, or None if it is unreachable. The copy then reports the error."""
     try:
         with psycopg.connect(connstring, connect_timeout=10) as server:
             return str(server.info.server_version // 10000)
     except psycopg.Error as error:
-        logger.warning("the source does not say its version: %s", error)
+        logger.warning("cannot read the version of the source: %s", error)
         return None
 
 
@@ -88,7 +87,7 @@ def from_archive(arguments: Sequence[str]) -> int:
     parser.add_argument("--recovery-target-time", default="")
     parser.add_argument("--recovery-target-timeline", default="latest")
     parser.add_argument("--recovery-target-inclusive", choices=("true", "false"), default="true")
-    parser.add_argument("--dry-run", action="store_true", help="say what would be restored")
+    parser.add_argument("--dry-run", action="store_true", help="show what would be restored")
     options, _ = parser.parse_known_args(arguments)
     timeline = options.recovery_target_timeline
     target = Target(
@@ -103,7 +102,7 @@ def from_archive(arguments: Sequence[str]) -> int:
             copy = Copy.beginning(connection.patroni(), options.datadir)
             copy.require(str(choice.chain[-1].major))
             if copy.place.data.exists():
-                # An earlier try; with this mark its tablespaces are emptied, too.
+                # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
                 (copy.place.data / restoring.MARK).touch()
             with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
                 restoring.restore(archive, choice.chain, copy.place.data, restoring.Options())
@@ -113,12 +112,12 @@ def from_archive(arguments: Sequence[str]) -> int:
                     copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
             copy.complete()
     except ArchiveError as error:
-        raise InstanceError(f"the clone cannot be made: {error}") from None
+        raise InstanceError(f"cannot create the clone: {error}") from None
     return 0
 
 
 def _time(text: str) -> datetime | None:
-    """Raises ConfigurationError for a time without zone: the pod's own would move the target by hours."""
+    """Parse the target time. Raises ConfigurationError without a zone: assuming the pod's could shift it by hours."""
     if not text:
         return None
     try:
@@ -127,15 +126,17 @@ def _time(text: str) -> datetime | None:
         time = None
     if time is None or time.tzinfo is None:
         raise ConfigurationError(
-            "spec.clone.timestamp", f"{text!r} is no time with a zone", "write it like 2026-12-16T13:57:40+01:00"
+            "spec.clone.timestamp",
+            f"{text!r} is not a timestamp with a time zone",
+            "write it like 2026-12-16T13:57:40+01:00",
         )
     return time
 
 
 def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
-    """(variables of the folder that leads to the target, its archive, what to restore, the target for the server).
+    """Find the archive that covers the target. An upgraded source has one for each major version.
 
-    After an upgrade of the source there is a folder for each major version.
+    Returns (its variables, the archive, the backups to restore, the recovery target for the server).
     """
     refusal: Impossible | None = None
     for candidate in _folders(variables, int(connection.major())):
@@ -148,11 +149,12 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
             refusal = answer
     assert refusal is not None
     nearest = f"; the nearest possible target is {refusal.nearest}" if refusal.nearest else ""
-    raise InstanceError(f"the clone cannot be made: {refusal.reason}{nearest}")
+    raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")
 
 
 def _folders(variables: Mapping[str, str], newest: int) -> Iterator[Mapping[str, str]]:
-    """The variables with each version's folder, the newest first, where the prefix names none; then as they are."""
+    """Yield the variables for each version, newest first, unless the prefix has a version. Then yield them
+    unchanged."""
     for name, prefix in variables.items():
         if name.startswith(("WALG_", "WALE_")) and name.endswith("_PREFIX") and prefix.rstrip("/").endswith("/wal"):
             versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in range(newest, OLDEST - 1, -1))

@@ -1,11 +1,10 @@
-"""Data of another cluster on their way into the data folder of a new one (spec instance 1.16, 1.18).
+"""Recovers and upgrades a copy of another cluster before it becomes the data directory (spec instance 1.16, 1.18).
 
-Invariant: the data folder holds nothing, or whole data of the version that this pod runs. Everything before that
-happens in a folder beside it, which a pod that ended meanwhile makes anew.
+Invariant: the data directory is either empty or holds complete data of this pod's version. All work happens in a
+staging directory next to it, and starts over if the pod restarts.
 
-Data of an older major version are upgraded on the way: they end their recovery with the programs of their own version,
-and ``pg_upgrade`` makes them those of the new one. Extensions and statistics follow when clients work already
-(:mod:`pgherd_instance.upgrade.finish`).
+Data of an older major version finishes recovery with its own binaries and then goes through ``pg_upgrade``. Extensions
+and statistics are updated when clients can already connect (:mod:`pgherd_instance.upgrade.finish`).
 """
 
 from __future__ import annotations
@@ -33,8 +32,10 @@ PRELOADED = "shared_preload_libraries"
 
 @dataclass(frozen=True)
 class Copy:
-    """``place.data`` is the folder of the copy, and ``data`` the one that it will be. ``target``: this pod's major
-    version. ``libraries``: what its server preloads."""
+    """A copy in the staging directory ``place.data``, which will become ``data``.
+
+    ``target`` is this pod's major version. ``libraries`` is its ``shared_preload_libraries``.
+    """
 
     place: Place
     data: Path
@@ -43,7 +44,7 @@ class Copy:
 
     @classmethod
     def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
-        """``patroni``: the content of patroni.yml. Something of an earlier try may be there."""
+        """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
         place = replace(Place.configured(patroni), data=new_data.unfinished(data))
         remove(place.new)
         postgresql = patroni["postgresql"]
@@ -51,19 +52,19 @@ class Copy:
         return cls(place, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""))
 
     def require(self, source: str) -> None:
-        """Raises ConfigurationError when data of the major version ``source`` cannot become this pod's."""
+        """Raise ConfigurationError if this pod cannot use or upgrade data of major version ``source``."""
         subject = "spec.postgresql.version"
         if int(source) > int(self.target):
-            problem = f"is {self.target}, and the source has data of PostgreSQL {source}, which never go back"
+            problem = f"is {self.target}, but the source runs PostgreSQL {source} and cannot be downgraded"
             raise ConfigurationError(subject, problem, f'set it to "{source}"')
         if source != self.target and not self.place.has(source):
-            problem = f"is {self.target}, and this pod lacks PostgreSQL {source}, which the source has"
+            problem = f"is {self.target}, but this pod lacks PostgreSQL {source}, which the source runs"
             raise ConfigurationError(subject, problem, f'set it to "{source}" for the clone, and upgrade the clone')
 
     def end_recovery(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
-        """Afterwards the data are at rest, and of this pod's version.
+        """Recover the copy, shut it down cleanly, and upgrade it to this pod's version if necessary.
 
-        ``settings`` say where recovery ends; ``environment`` is what its restore command sees.
+        ``settings`` define the recovery target. ``environment`` is passed to the restore command.
 
         :raises InstanceError: the recovery or the upgrade failed.
         """
@@ -77,22 +78,22 @@ class Copy:
         journal.write(self.place, Journal(Phase.FINISH, source, self.target))
 
     def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
-        """As :meth:`end_recovery`, for data of an older version. Extensions and statistics are left to the caller."""
+        """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""
         source = major_of(self.place.data)
         self._make_new(source, settings, environment)
         upgraded = pg_upgrade(self.place, source, self.target)
         if upgraded.returncode:
             raise InstanceError(f"{complaint(upgraded)}. {_way_around(source)}")
-        logger.info("the data of PostgreSQL %s have become those of %s", source, self.target)
+        logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
         remove(self.place.data)
         self.place.new.rename(self.place.data)
 
     def complete(self) -> None:
-        """The copy becomes the data folder, which is empty."""
+        """Move the copy into the place of the empty data directory."""
         new_data.complete(self.data)
 
     def _make_new(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
-        """End the recovery, ask the former server everything, and make the empty cluster of the new version."""
+        """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
         place, libraries = self.place, new_cluster.loadable(self.place, source, self.libraries)
         with recovered(place.data, self._programs(source), {**settings, PRELOADED: libraries}, environment) as socket:
             conninfo = make_conninfo(host=socket, user=place.superuser.name, dbname="postgres")
@@ -101,11 +102,9 @@ class Copy:
             problems = [*map(str, obstacles.find(conninfo, self.target, Path(share) / "extension"))]
             if problems:
                 complaints = "; ".join(problems)
-                raise InstanceError(
-                    f"PostgreSQL {self.target} cannot take the data: {complaints}. {_way_around(source)}"
-                )
+                raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_way_around(source)}")
             new_cluster.make(place, self.target, conninfo)
-        # pg_upgrade starts both servers with their own files, and those of the source speak of its machine.
+        # pg_upgrade starts both servers with their own configuration, and the copy's refers to the source machine.
         (place.data / "postgresql.conf").write_text(f"{PRELOADED} = '{libraries}'\n")
         (place.data / "pg_hba.conf").write_text("local all all trust\n")
         altered = new_cluster.altered(place, self.target)

@@ -1,7 +1,6 @@
-"""What this member copies into its data folder, and how far it is: the member's tag ``copying``.
+"""Progress of a copy into the data directory, published in the member's tag ``copying``.
 
-The programs that copy write it into a file beside the data. Patroni's process reads it, whenever it tells others about
-this member.
+The copying program writes it to a file next to the data. Patroni reads the file whenever it updates the member's entry.
 """
 
 from __future__ import annotations
@@ -15,16 +14,16 @@ from pgarchive.progress import listening, say
 
 TAG = "copying"
 _LOADED = time.time()
-"""When Patroni's process started. A program that was killed before has left its file."""
+"""Start time of Patroni's process. An older file was left by a killed program."""
 
 
 @contextmanager
 def told(data: Path, begin: str) -> Iterator[None]:
-    """The tag says ``begin``, and then each line of progress, until the block ends."""
+    """Publish ``begin`` and then each progress line until the block ends."""
     file = _file(data)
 
     def note(line: str) -> None:
-        # A full volume ends the copy with its own error.
+        # If the volume is full, the copy reports that itself.
         with suppress(OSError):
             unfinished = file.with_name(f"{file.name}.new")
             unfinished.write_text(line)
@@ -39,7 +38,7 @@ def told(data: Path, begin: str) -> Iterator[None]:
 
 
 def read(data: Path) -> str:
-    """Empty if nothing is copied."""
+    """Return the latest progress line, or '' if no copy is running."""
     file = _file(data)
     try:
         return file.read_text() if file.stat().st_mtime >= _LOADED else ""

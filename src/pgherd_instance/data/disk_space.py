@@ -1,12 +1,12 @@
-"""How much room the data volume has, and when a primary must stop to take writes.
+"""Free space on the data volume, and the thresholds at which a primary stops accepting writes.
 
-Invariant: a volume never runs full by new transactions of clients. PostgreSQL that finds no room for WAL stops, and
-stays down until somebody makes the volume larger, with nobody able to delete anything. So before that the database
-reads only: ``default_transaction_read_only`` refuses new writes with a clear error, and whoever wants to make room says
-``BEGIN READ WRITE``. Transactions that write already and go on are ended when half of the reserve is gone. When there
-is room again, writes go on, without anybody doing anything.
+Invariant: new client transactions never fill the volume. Without space for WAL, PostgreSQL stops and stays down until
+the volume is enlarged, and no rows can be deleted. So the database becomes read-only before that:
+``default_transaction_read_only`` rejects new writes with a clear error, and users can free space with ``BEGIN READ
+WRITE``. Transactions that are already writing are terminated when half of the reserve is used. Writes resume
+automatically when there is enough space again.
 
-Everything here is pure but for :func:`measure`.
+Everything here is pure except :func:`measure`.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from typing import Any
 MEBIBYTE = 2**20
 LARGEST_RESERVE = 1024 * MEBIBYTE
 RESERVE = 0.05
-"""Of the volume. More than a checkpoint and the end of running transactions need, less than anybody misses."""
+"""Reserved fraction of the volume: enough for a checkpoint and for running transactions to finish."""
 FORESEEN = timedelta(days=3)
 OBSERVED = timedelta(hours=3)
-"""For so long back the growth is looked at: longer than a nightly import, shorter than a day."""
+"""Window over which growth is measured: longer than a nightly import, shorter than a day."""
 AS_FAR = 24
-"""What was seen for a time says nothing about more than so many times that time: five minutes about two hours."""
+"""A forecast reaches at most this many times the observed period: five minutes predict two hours."""
 SHORTEST = timedelta(minutes=5)
 EVERY = timedelta(minutes=1)
 HOUR = 3600
@@ -35,49 +35,49 @@ HOUR = 3600
 
 @dataclass(frozen=True)
 class Volume:
-    """In bytes; ``free`` is what is left for PostgreSQL's user."""
+    """Sizes in bytes. ``free`` is the space available to PostgreSQL's user."""
 
     size: int
     free: int
 
     @property
     def reserve(self) -> float:
-        """What is kept for the end of running transactions, and for those who make room."""
+        """Bytes reserved for running transactions and for freeing space."""
         return min(RESERVE * self.size, LARGEST_RESERVE)
 
     @property
     def used(self) -> int:
-        """In percent, rounded up: 100 only when nothing is left."""
+        """Usage in percent, rounded up."""
         return 100 - 100 * self.free // self.size if self.size else 0
 
     def refuses_writes(self, *, already: bool) -> bool:
-        """Writes go on only when twice the reserve is free, so that they do not stop again at once."""
+        """Return True if writes must stop. To avoid flapping, they resume only when twice the reserve is free."""
         return self.free < self.reserve * (2 if already else 1)
 
     def takes(self, size: int) -> bool:
-        """Whether so many bytes beside the data leave enough for the database to go on writing."""
+        """Return True if the database still accepts writes after ``size`` more bytes are used."""
         return self.free - size >= 2 * self.reserve
 
     @property
     def ends_writers(self) -> bool:
-        """Whether transactions that write already may not go on."""
+        """True if transactions that are already writing must be terminated."""
         return self.free < self.reserve / 2
 
 
 def measure(folder: Path) -> Volume:
-    """The file system that holds this folder."""
+    """Measure the file system that contains this directory."""
     found = os.statvfs(folder)
     return Volume((found.f_blocks - found.f_bfree + found.f_bavail) * found.f_frsize, found.f_bavail * found.f_frsize)
 
 
 @dataclass
 class Growth:
-    """How fast the volume fills: its free bytes of the last hours, one figure a minute."""
+    """Free bytes over the last hours, sampled once a minute."""
 
     figures: deque[tuple[datetime, int]] = field(default_factory=deque)
 
     def note(self, volume: Volume, now: datetime) -> None:
-        """One figure more, if it is time."""
+        """Add a sample if one is due."""
         if self.figures and now - self.figures[-1][0] < EVERY:
             return
         self.figures.append((now, volume.free))
@@ -85,9 +85,9 @@ class Growth:
             self.figures.popleft()
 
     def full_at(self, now: datetime) -> datetime | None:
-        """When nothing will be left if it goes on like this; None when that is days away, or too little is known.
+        """Predict when the volume will be full. Return None if that is days away or there are too few samples.
 
-        Rounded, the rougher the further away, because others are woken by each change of it.
+        Each change of the result wakes the pod's watchers, so it is rounded, more coarsely for later times.
         """
         if not self.figures or now - self.figures[0][0] < SHORTEST:
             return None
@@ -102,7 +102,7 @@ class Growth:
 
 
 def tag(volume: Volume, full: datetime | None, *, read_only: bool) -> Mapping[str, Any]:
-    """What Patroni's tag ``volume`` says to others: ``size`` in MiB, ``used`` in percent, ``full`` in UTC."""
+    """Return Patroni's tag ``volume``: ``size`` in MiB, ``used`` in percent, ``full`` in UTC."""
     facts: dict[str, Any] = {"size": volume.size // MEBIBYTE, "used": volume.used}
     if full is not None:
         facts["full"] = full.strftime("%Y-%m-%dT%H:%M:%SZ")

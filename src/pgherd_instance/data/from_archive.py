@@ -1,7 +1,6 @@
-"""A replica, or the leader of a standby cluster, from the archive instead of a copy of the leader (spec instance 1.15).
+"""Creates a replica or a standby leader from the archive (spec instance 1.15).
 
-Patroni gives ``--datadir`` and ``--connstring`` and the options of the method's section. Its next method is a copy of
-the leader, which every way to fail here leads to.
+Patroni passes ``--datadir``, ``--connstring`` and the method's options. After any failure here, it copies the leader.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ MEBIBYTE = 1 << 20
 
 @dataclass(frozen=True)
 class Leader:
-    """Where the server is that the replica will follow. ``lsn`` is a position in its WAL."""
+    """WAL position of the server that the replica will follow."""
 
     system_identifier: int
     timeline: int
@@ -38,10 +37,10 @@ class Leader:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Returns 0 when the data directory is restored, else 1."""
+    """Return 0 if the data directory was restored, else 1."""
     parser = argparse.ArgumentParser(prog="walg_restore.sh")
     parser.add_argument("--datadir", type=Path, required=True)
-    parser.add_argument("--environment", type=Path, required=True, help="the archive's variables")
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
     parser.add_argument("--connstring", default="")
     parser.add_argument("--threshold_megabytes", type=int, default=10240)
     parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
@@ -49,11 +48,11 @@ def main(arguments: Sequence[str]) -> int:
     options, _ = parser.parse_known_args(arguments)
     leader = ask(options.connstring) if options.connstring else None
     if leader is None and not options.no_leader:
-        logger.info("the leader cannot be asked, and the archive alone may not be used")
+        logger.info("not restoring from the archive: the leader is unreachable and no_leader is off")
         return 1
     try:
         variables = environment.enter(options.environment)
-        # A copy of the leader is the other way, for which an outage need not end first.
+        # If the leader can be copied instead, do not wait for the end of an archive outage.
         contents = look(open_archive(variables, SHORT_PATIENCE if leader else PATIENCE))
         choice = choose(contents, Target(timeline=leader.timeline if leader else None))
         reason = choice.reason if isinstance(choice, Impossible) else ""
@@ -61,24 +60,24 @@ def main(arguments: Sequence[str]) -> int:
             share = options.threshold_backup_size_percentage / 100
             reason = too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
         if reason or isinstance(choice, Impossible):
-            logger.info("not from the archive: %s", reason)
+            logger.info("not restoring from the archive: %s", reason)
             return 1
         logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
         folder = new_data.unfinished(options.datadir)
         if folder.exists():
-            # An earlier try; with this mark its tablespaces are emptied, too.
+            # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
             (folder / restore.MARK).touch()
         with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
             restore.restore(open_archive(variables), choice.chain, folder, restore.Options())
         new_data.complete(options.datadir)
     except ArchiveError as error:
-        logger.warning("not from the archive: %s", error)
+        logger.warning("not restoring from the archive: %s", error)
         return 1
     return 0
 
 
 def ask(connstring: str) -> Leader | None:
-    """None when it does not answer."""
+    """Return the leader's position, or None if it is unreachable."""
     question = (
         "SELECT system_identifier, timeline_id,"
         " CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text"
@@ -88,22 +87,22 @@ def ask(connstring: str) -> Leader | None:
         with psycopg.connect(connstring, dbname="postgres", connect_timeout=10) as connection:
             row = connection.execute(question).fetchone()
     except psycopg.Error as error:
-        logger.warning("the leader does not answer: %s", error)
+        logger.warning("the leader is unreachable: %s", error)
         return None
     return Leader(row[0], row[1], parse_lsn(row[2])) if row else None
 
 
 def too_far(contents: Contents, choice: Choice, leader: Leader, most: int, share: float) -> str:
-    """Why a copy of the leader is cheaper, or needed; empty when the archive is the better source. Pure.
+    """Return why copying the leader is cheaper or necessary, or '' if the archive is the better source.
 
-    ``most`` bytes of WAL may have to be replayed, and at most that ``share`` of the cluster's size.
+    The WAL to replay may be at most ``most`` bytes, and at most ``share`` of the cluster's size.
     """
     backup = choice.chain[-1]
     if backup.system_identifier not in (0, leader.system_identifier):
-        return f"{backup.name} is of the cluster {backup.system_identifier}, the leader is {leader.system_identifier}"
+        return f"{backup.name} has system identifier {backup.system_identifier}, not {leader.system_identifier}"
     behind = leader.lsn - backup.start_lsn
     size = max(backup.catalog_size for backup in choice.chain) or backup.uncompressed_size
     limit = min(most, int(size * share))
     if behind > limit:
-        return f"{behind >> 20} MB of WAL were written since {backup.name}, and only {limit >> 20} MB are worth it"
+        return f"{behind >> 20} MB of WAL were written since {backup.name}, more than the limit of {limit >> 20} MB"
     return ""

@@ -1,11 +1,11 @@
-"""Data come into the data folder as a whole: they are made beside it, and renamed.
+"""Fills the data directory atomically: data is created in a staging directory, which is then renamed.
 
-Invariant: the data folder holds nothing, or data that PostgreSQL can start with. Whoever dies while it runs ``initdb``,
-copies a server or restores an archive leaves a folder that the next try empties.
+Invariant: the data directory is either empty or ready to start. A crash during ``initdb``, a copy or a restore leaves
+only the staging directory, which the next attempt empties.
 
-The first data of a cluster are made by one member. All others wait for it, because the key ``initialize`` is in
-Patroni's store without a value then. That key does not expire, and does not say whose it is. So this member notes it
-beside its data, and takes the key back when it died meanwhile (:mod:`pgherd_instance.patroni.bootstrap`).
+One member bootstraps the cluster. The others wait while the DCS key ``initialize`` exists without a value. This key
+neither expires nor names its owner. So the member leaves a marker file next to its data, and releases the key after a
+crash (:mod:`pgherd_instance.patroni.bootstrap`).
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ from pgherd_instance.upgrade import journal
 
 
 def unfinished(data: Path) -> Path:
-    """The folder in which data for the data folder are made."""
+    """Return the staging directory."""
     return data.with_name(f"{data.name}_copy")
 
 
 def complete(data: Path) -> None:
-    """What was made takes the place of the data folder, which is empty."""
+    """Replace the empty data directory with the staging directory."""
     unfinished(data).rename(data)
     journal.sync(data.parent)
     makes_cluster(data).unlink(missing_ok=True)
 
 
 def makes_cluster(data: Path) -> Path:
-    """This file is there while the member makes the first data of the cluster."""
+    """Return the marker file that exists while this member bootstraps the cluster."""
     return data.with_name("makes-cluster")
 
 
 def empty(folder: Path) -> None:
-    """With its tablespaces. The folder itself stays."""
+    """Delete the directory's contents, including its tablespaces."""
     if folder.is_dir():
         tablespaces.remove(folder, "*")
         for entry in folder.iterdir():

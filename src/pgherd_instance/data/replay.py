@@ -1,9 +1,8 @@
-"""A server on a restored data directory that nobody can reach: it recovers the data before Patroni sees them, and lets
-a backup be proved.
+"""A private server that recovers a restored data directory, before Patroni starts or to verify a backup.
 
-Patroni could do it, but its way leaves the target of the recovery in the cluster's configuration, or cannot say why a
-target was not reached. Here all settings are on the command line: nothing of them stays. The server takes part in
-nothing: it listens on a private socket, archives nothing, and preloads nothing.
+If Patroni did the recovery, it would either leave the recovery target in the cluster's configuration or fail to explain
+an unreached target. Here all settings are on the command line, so none persists. The server listens only on a private
+socket, archives nothing and preloads nothing.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ logger = logging.getLogger(__name__)
 
 PAUSE = 0.05
 PORT = "5432"
-"""In the name of the socket, whatever the environment says."""
+"""Part of the socket's name, regardless of ``PGPORT``."""
 RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
 _ALONE = {
@@ -42,13 +41,13 @@ _ALONE = {
     "shared_preload_libraries": "",
     "ssl": "off",
     "huge_pages": "try",
-    # Without it the server may have fewer connections and locks than the source had.
+    # With hot standby off, the server may allow fewer connections and locks than the source.
     "hot_standby": "off",
 }
 
 
 def replay(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
-    """Start PostgreSQL on ``data``, wait until it has ended its recovery, and stop it cleanly.
+    """Start PostgreSQL on ``data``, wait until recovery has finished, and stop it cleanly.
 
     The arguments and errors are those of :func:`recovered`.
     """
@@ -58,8 +57,10 @@ def replay(data: Path, programs: Path, settings: Mapping[str, str], environment:
 
 @contextlib.contextmanager
 def recovered(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[str]:
-    """PostgreSQL on ``data`` after its recovery, as :func:`private_server`. The WAL comes from an archive or, where the
-    data have a ``standby.signal``, from a server."""
+    """Recover ``data`` and run it as a :func:`private_server`.
+
+    The WAL comes from an archive, or from a server if ``standby.signal`` exists.
+    """
     if not (data / "standby.signal").exists():
         (data / "recovery.signal").touch(mode=0o600)
     with private_server(data, programs, settings, environment) as folder:
@@ -70,12 +71,12 @@ def recovered(data: Path, programs: Path, settings: Mapping[str, str], environme
 def private_server(
     data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]
 ) -> Iterator[str]:
-    """PostgreSQL on ``data`` for as long as the context lasts; the folder of its socket. It stops cleanly.
+    """Run PostgreSQL on ``data``, yield its socket directory, and shut it down cleanly.
 
-    ``programs``: PostgreSQL's ``bin``. ``settings``: its parameters, such as those of ``pgarchive.recovery``.
-    ``environment``: what the server and its restore command see.
+    ``programs`` is PostgreSQL's ``bin`` directory and ``settings`` are its parameters. ``environment`` is passed to the
+    server and its restore command.
 
-    :raises InstanceError: it ended before its recovery was complete; its own words are in the log.
+    :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
     """
     with tempfile.TemporaryDirectory(prefix="pgr-") as folder:
         configuration = Path(folder, "postgresql.conf")
@@ -87,7 +88,7 @@ def private_server(
         parameters = {"config_file": str(configuration), "unix_socket_directories": folder, **_ALONE, **settings}
         options = [word for name, value in parameters.items() for word in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
-        # It ends with this program, whatever that dies of: nobody else would.
+        # The server must exit if this program dies, because nothing else would stop it.
         server = subprocess.Popen(command, env=environment, preexec_fn=bound_to_this())
         try:
             _await_recovery(
@@ -107,7 +108,7 @@ def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
             status = server.wait(PAUSE)
         except subprocess.TimeoutExpired:
             continue
-        raise InstanceError(f"PostgreSQL ended with status {status} before its recovery was complete; see above")
+        raise InstanceError(f"PostgreSQL exited with status {status} before its recovery was complete; see above")
     logger.info("recovery is complete")
 
 

@@ -1,7 +1,7 @@
-"""What a data folder has in tablespaces: a folder named by version (``PG_17_202406281``) in each of their locations.
+"""Tablespaces of a data directory. Each location has one subdirectory per version, such as ``PG_17_202406281``.
 
-Data of several versions share the locations, so whoever removes a data folder removes its own part there, and no other.
-``pg_basebackup`` wants a location to be empty.
+Versions share the locations, so removing a data directory must remove exactly its own subdirectories. ``pg_basebackup``
+requires empty locations.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from pathlib import Path
 
 
 def are_there(data: Path) -> bool:
-    """Whether there are tablespaces beside the two that every cluster has."""
+    """Return True if there are tablespaces other than the two built-in ones."""
     links = data / "pg_tblspc"
     return links.is_dir() and any(links.iterdir())
 
 
 def remove(data: Path, major: str) -> None:
-    """Remove what data of this major version keep in the tablespaces that ``data`` names."""
+    """Remove this major version's subdirectories from the tablespaces of ``data``."""
     for folder in data.glob(f"pg_tblspc/*/PG_{major}_*"):
         shutil.rmtree(folder)

@@ -1,13 +1,13 @@
-"""What a logical backup consists of, and how it gets from PostgreSQL's programs into a store.
+"""The files of a logical backup, streamed from PostgreSQL's tools to a store.
 
-Invariant: a dump is there when its description is, ``TIME.json``, which is written last and has the checksum of every
-file. ``TIME`` is in seconds since 1970. There are two forms:
+Invariant: a dump exists only once its manifest ``TIME.json`` does. The manifest is written last and has the checksum of
+every file. ``TIME`` is a Unix timestamp. There are two formats:
 
 ``sql``
-    ``TIME.sql.gz``, made by ``pg_dumpall``: what the reference writes, and its scripts read
+    ``TIME.sql.gz`` from ``pg_dumpall``, compatible with the Zalando operator and its scripts
 ``databases``
-    ``TIME/globals.sql.gz`` with roles and tablespaces, and one ``TIME/DATABASE.dump`` for each database, in the form
-    that ``pg_restore`` reads; several are made at once, each as of a moment of its own
+    ``TIME/globals.sql.gz`` with roles and tablespaces, and one ``TIME/DATABASE.dump`` per database for ``pg_restore``.
+    Databases are dumped in parallel, each from its own snapshot.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ DATABASE = ".dump"
 
 @dataclass(frozen=True)
 class StoredFile:
-    """``size`` in bytes; ``database`` is empty for a file that is about all."""
+    """One file of a dump. ``size`` is in bytes. ``database`` is empty for a cluster-wide file."""
 
     name: str
     size: int
@@ -44,18 +44,18 @@ class StoredFile:
 
 
 def whole(host: str, store: Store, moment: int) -> list[StoredFile]:
-    """The form ``sql``. User, password, port and the way of TLS are in the environment, as libpq reads them.
+    """Dump in the format ``sql``. User, password, port and TLS mode come from libpq's environment variables.
 
-    :raises InstanceError: ``pg_dumpall`` failed; nothing is left of the dump.
+    :raises InstanceError: ``pg_dumpall`` failed. No partial dump remains.
     """
     command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres")]
     return [_store(store, f"{moment}{dump_store.DUMP}", _gzipped(command), sum(_sizes(host).values()))]
 
 
 def by_database(host: str, store: Store, moment: int, jobs: int) -> list[StoredFile]:
-    """The form ``databases``; ``jobs`` of them at once, the largest first.
+    """Dump in the format ``databases``, ``jobs`` at a time, largest first.
 
-    :raises InstanceError: one of the programs failed. Without a description the rest is no dump.
+    :raises InstanceError: a tool failed. The remaining files have no manifest and do not count as a dump.
     """
     sizes = _sizes(host)
 
@@ -72,7 +72,7 @@ def by_database(host: str, store: Store, moment: int, jobs: int) -> list[StoredF
 
 
 def describe(store: Store, moment: int, host: str, files: Sequence[StoredFile]) -> None:
-    """Write down what the dump has, which makes it one."""
+    """Write the manifest, which completes the dump."""
     first = files[0]
     facts = {
         "dump": first.name if len(files) == 1 else f"{moment}/",
@@ -80,7 +80,7 @@ def describe(store: Store, moment: int, host: str, files: Sequence[StoredFile]) 
         "started": moment,
         "finished": int(time.time()),
         "size": sum(file.size for file in files),
-        # Of a single file, as descriptions of earlier releases have it.
+        # Manifests of earlier releases have this key for a single file.
         **({"sha256": first.sha256} if len(files) == 1 else {}),
         "files": [asdict(file) for file in files],
     }
@@ -106,7 +106,7 @@ def _gzipped(command: Sequence[str]) -> Iterator[bytes]:
 
 
 def _output(command: Sequence[str]) -> Iterator[bytes]:
-    """What the program writes. Raises InstanceError when it ends badly."""
+    """Yield the command's output. Raises InstanceError if it fails."""
     with subprocess.Popen(command, stdout=subprocess.PIPE) as program:
         assert program.stdout is not None
         try:
@@ -117,13 +117,13 @@ def _output(command: Sequence[str]) -> Iterator[bytes]:
                 program.kill()
             raise
     if program.returncode:
-        raise InstanceError(f"{command[0]} ended with status {program.returncode}; its words are above")
+        raise InstanceError(f"{command[0]} exited with status {program.returncode}; see its output above")
 
 
 def _sizes(host: str) -> dict[str, int]:
-    """Database → bytes."""
+    """Return the size of each database in bytes."""
     command = ["psql", "--host", host, "--no-psqlrc", "--tuples-only", "--csv", "--command", SIZES, "postgres"]
     answer = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
     if answer.returncode:
-        raise InstanceError(f"psql ended with status {answer.returncode}; its words are above")
+        raise InstanceError(f"psql exited with status {answer.returncode}; see its output above")
     return {name: int(size) for name, size in csv.reader(answer.stdout.splitlines())}

@@ -1,12 +1,10 @@
-"""A logical backup goes into a running cluster: roles first, then each database.
+"""Restores a logical backup into a running cluster: roles first, then each database.
 
-Invariant: a restore fails if its content breaks off. ``psql`` takes the end of its input for the end of the dump, keeps
-the rows that it has, and ends with status 0. So it is killed, and PostgreSQL drops the unfinished statement.
+Invariant: a restore fails if its input is cut off. ``psql`` would treat that as the end of the dump, keep the partial
+rows and exit with status 0. So it is killed, and PostgreSQL rolls back the unfinished statement.
 
-What is there already stays, so a dump can be restored into a cluster that an operator has filled with roles and empty
-databases; the messages about it are expected. Roles that exist keep their passwords: Secrets and pods have them.
-
-Reading a dump for a restore, and comparing what was read with the dump's description.
+Existing objects are kept and the errors about them are ignored, because the operator may already have created roles and
+empty databases. Existing roles keep their passwords, which Secrets and pods depend on.
 """
 
 from __future__ import annotations
@@ -34,24 +32,24 @@ logger = logging.getLogger("pgherd_instance.dump_restore")
 LATEST = "latest"
 EXPECTED = re.compile(r"already exists|current user cannot be dropped")
 SHOWN = 20
-"""Complaints in the message; the log has all."""
+"""Maximum number of errors in the message. The log has all of them."""
 DATABASES = "SELECT datname FROM pg_database"
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 PASSWORD = re.compile(rb" PASSWORD '[^']*'")
 
 
 def restore(store: Store, wanted: str, host: str) -> None:
-    """``wanted``: ``latest``, or the seconds since 1970 that name the dump. Login and port are in the environment.
+    """Restore the dump ``wanted``: ``latest`` or a Unix timestamp. Credentials and port come from the environment.
 
-    :raises InstanceError: there is no such dump, or a part of it was refused, which the message names.
-    :raises ArchiveError: the dump cannot be read to its end; a part of it is restored.
+    :raises InstanceError: the dump does not exist, or PostgreSQL rejected a part of it.
+    :raises ArchiveError: the dump cannot be read completely and is partly restored.
     """
     known = dump_store.moments(store)
     if not known:
         raise InstanceError(f"{store} has no dump")
     moment = known[-1] if wanted == LATEST else int(wanted) if wanted.isdecimal() else 0
     if moment not in known:
-        raise InstanceError(f"{store} has no dump {wanted}; there are {', '.join(map(str, known))}")
+        raise InstanceError(f"{store} has no dump {wanted}; available: {', '.join(map(str, known))}")
     logger.info("restoring %d from %s into %s", moment, store, host)
     complaints, files = [], _files(store, moment)
     reader = DumpReader(store, files)
@@ -65,13 +63,13 @@ def restore(store: Store, wanted: str, host: str) -> None:
     complaints = complaints or reader.differences()
     if complaints:
         more = f" and {len(complaints) - SHOWN} more" if len(complaints) > SHOWN else ""
-        raise InstanceError(f"the dump {moment} was restored but for this: {'; '.join(complaints[:SHOWN])}{more}")
+        raise InstanceError(f"the dump {moment} was restored with errors: {'; '.join(complaints[:SHOWN])}{more}")
     # `pgherd restore` reports success only if it finds this line.
     logger.info("%d is restored: %s", moment, readable(sum(file.size for file in files)))
 
 
 def _files(store: Store, moment: int) -> list[StoredFile]:
-    """The roles first. The reference's dumps have no description."""
+    """Return the dump's files, roles first. Dumps of the Zalando operator have no manifest."""
     try:
         description = json.loads(b"".join(store.read(f"{moment}{dump_store.MANIFEST}")))
     except Missing:
@@ -96,7 +94,7 @@ def _run_sql(stored: Iterable[bytes], host: str) -> list[str]:
 
 
 def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
-    """The dump without what would change the passwords of existing roles. Roles stand before the first database."""
+    """Filter out password changes of existing roles. In a dump, roles precede the first database."""
     line, in_roles = b"", True
     for piece in content:
         if not in_roles:
@@ -118,7 +116,7 @@ def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _restore_database(content: Iterable[bytes], database: str, host: str) -> list[str]:
-    """Into the database of that name, which is made where it is missing."""
+    """Restore one database, creating it if necessary."""
     exists = database in _psql(host, DATABASES).splitlines()
     target = dump_store.conninfo(database if exists else "postgres")
     return _feed(["pg_restore", "--host", host, *([] if exists else ["--create"]), "--dbname", target], content)
@@ -128,12 +126,12 @@ def _psql(host: str, query: str) -> str:
     command = ["psql", "--no-psqlrc", "--host", host, "--tuples-only", "--no-align", "--command", query]
     answer = subprocess.run([*command, dump_store.conninfo("postgres")], stdout=subprocess.PIPE, text=True, check=False)
     if answer.returncode:
-        raise InstanceError(f"psql ended with status {answer.returncode}; its words are above")
+        raise InstanceError(f"psql exited with status {answer.returncode}; see its output above")
     return answer.stdout
 
 
 def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
-    """What the program complained about, without what is expected. Raises what ``content`` raises."""
+    """Pipe ``content`` into the command and return its unexpected errors. Exceptions of ``content`` propagate."""
     complaints = []
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as program:
         assert program.stdin is not None
@@ -148,7 +146,7 @@ def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
             except BaseException:
                 program.kill()
                 program.wait()
-                # It holds content that no program reads any longer.
+                # The buffer may hold data that can no longer be flushed.
                 with contextlib.suppress(BrokenPipeError):
                     program.stdin.close()
                 raise
@@ -158,12 +156,12 @@ def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
         if "ERROR:" in line and not EXPECTED.search(line):
             complaints.append(line.partition("ERROR:")[2].strip())
     if program.returncode and not any("ERROR:" in line for line in lines):
-        complaints.append(f"{command[0]} ended with status {program.returncode}: {' '.join(lines[-2:])}")
+        complaints.append(f"{command[0]} exited with status {program.returncode}: {' '.join(lines[-2:])}")
     return complaints
 
 
 class DumpReader:
-    """``files`` as the description has them. The reference writes no description: then ``sha256`` is empty."""
+    """Reads a dump's files and compares them with the manifest. Without a manifest, ``sha256`` is empty."""
 
     def __init__(self, store: Store, files: Sequence[StoredFile]) -> None:
         self._store, self._files = store, files
@@ -171,7 +169,7 @@ class DumpReader:
         self._read: dict[str, tuple[int, str]] = {}
 
     def read(self, file: StoredFile) -> Iterator[bytes]:
-        """The content in pieces. Raises as :meth:`pgarchive.store.Store.read`."""
+        """Yield the file in chunks. Raises the errors of :meth:`pgarchive.store.Store.read`."""
         return self._noted(file, self._store.read(file.name))
 
     def _noted(self, file: StoredFile, content: Iterator[bytes]) -> Iterator[bytes]:
@@ -184,12 +182,12 @@ class DumpReader:
         self._read[file.name] = size, checksum.hexdigest()
 
     def differences(self) -> list[str]:
-        """What was not read as it is described. Call it after the last file."""
+        """Return the size and checksum mismatches. Call this after reading the last file."""
         found = []
         for file in self._files:
             size, checksum = self._read.get(file.name, (0, ""))
             if size != file.size:
                 found.append(f"{size} of {file.size} bytes of {file.name} were read")
             elif file.sha256 and checksum and checksum != file.sha256:
-                found.append(f"{file.name} is damaged: its checksum is not that of the dump's description")
+                found.append(f"{file.name} is damaged: its checksum does not match the dump's manifest")
         return found

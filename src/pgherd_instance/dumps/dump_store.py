@@ -1,6 +1,6 @@
-"""Where the dumps of logical backups go (spec instance 5.2, 5.3): the job's variables → a store of ``pgarchive``.
+"""Location and retention of logical backups (spec instance 5.2, 5.3).
 
-The names of objects are the contract's, so that what restores the reference's dumps restores ours.
+Objects have the same names as with the Zalando operator, so existing restore scripts work.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ from pgherd_instance.errors import ConfigurationError
 logger = logging.getLogger(__name__)
 
 DAYS = {"day": 1, "week": 7, "month": 31, "year": 366}
-"""The longest of each, so that nothing goes too early."""
+"""The maximum length of each unit, so that no dump expires early."""
 ALIVE: Mapping[str, Any] = {
     "keepalives_idle": 60,
     "keepalives_interval": 10,
     "keepalives_count": 6,
     "tcp_user_timeout": 120_000,
 }
-"""libpq's; the last one in milliseconds."""
+"""Keepalive settings for libpq, in seconds. ``tcp_user_timeout`` is in milliseconds."""
 DUMP = ".sql.gz"
 MANIFEST = ".json"
 _S3 = {
@@ -40,7 +40,7 @@ _STORES = (
     *("AWS_", "AZURE_", "GOOGLE_", "GCS_", "GCE_METADATA_"),
     *("WALG_S3_CA_CERT_FILE", "WALG_S3_SSE", "WALG_S3_STORAGE_CLASS", "S3_RETENTION_PERIOD"),
 )
-"""Beginnings of the stores' own variables: access, and protection of the objects."""
+"""Prefixes of the stores' own variables for access and object protection."""
 _GOOGLE = {"GOOGLE_APPLICATION_CREDENTIALS": "LOGICAL_BACKUP_GOOGLE_APPLICATION_CREDENTIALS"}
 _AZURE = {
     "AZURE_STORAGE_ACCOUNT": "LOGICAL_BACKUP_AZURE_STORAGE_ACCOUNT_NAME",
@@ -49,9 +49,9 @@ _AZURE = {
 
 
 def variables(environment: Mapping[str, str]) -> dict[str, str]:
-    """What names the place of this cluster's dumps. Without a bucket it is the folder that the node gives.
+    """Translate the job's variables into those of ``pgarchive``. Without a bucket, use the node's dump directory.
 
-    :raises ConfigurationError: no place is named, or a kind of store that there is not.
+    :raises ConfigurationError: no location is set, or the provider is unknown.
     """
     cluster = environment["SCOPE"] + environment.get("LOGICAL_BACKUP_S3_BUCKET_SCOPE_SUFFIX", "")
     parts = (environment.get("LOGICAL_BACKUP_S3_BUCKET_PREFIX", "").strip("/"), cluster, "logical_backups")
@@ -71,16 +71,16 @@ def variables(environment: Mapping[str, str]) -> dict[str, str]:
             place, names = {"WALG_AZ_PREFIX": f"azure://{container}/{inside}"}, _AZURE
         case other:
             raise ConfigurationError("LOGICAL_BACKUP_PROVIDER", f"is {other}", "use s3, gcs or az")
-    # Keys, roles and whatever else a person gives the job in the stores' own variables.
+    # Keys, roles and other settings that the user passes in the stores' own variables.
     own = {name: value for name, value in environment.items() if name.startswith(_STORES)}
     known = {**own, **{name: environment[source] for name, source in names.items() if environment.get(source)}, **place}
-    # Below the root of a pod that is a process.
+    # A pod that runs as a plain process has its files below this root.
     root = environment.get("PGHERD_POD_ROOT", "")
     return known | {name: f"{root}{known[name]}" for name in FILES if known.get(name, "").startswith("/")}
 
 
 def open_place(environment: Mapping[str, str]) -> Store:
-    """The store of this cluster's dumps; a folder is made where it is missing."""
+    """Open the store of this cluster's dumps, creating the directory if necessary."""
     place = variables(environment)
     if folder := place.get("WALG_FILE_PREFIX"):
         Path(folder).mkdir(parents=True, exist_ok=True)
@@ -88,20 +88,19 @@ def open_place(environment: Mapping[str, str]) -> Store:
 
 
 def moments(store: Store) -> list[int]:
-    """When the dumps that are there were begun, in seconds since 1970, the oldest first. The reference's have no
-    description."""
+    """Return the Unix start times of all dumps, oldest first. Dumps of the Zalando operator have no manifest."""
     names = [stored.name for stored in store.folder("").objects if stored.name.endswith((MANIFEST, DUMP))]
     return sorted({int(name.partition(".")[0]) for name in names if name.partition(".")[0].isdecimal()})
 
 
 def remove(store: Store, moment: int) -> None:
-    """The description first, without which the rest is no dump."""
+    """Delete a dump. The manifest goes first, so that leftovers do not count as a dump."""
     store.delete([f"{moment}{MANIFEST}"])
     store.delete([f"{moment}{DUMP}", *(stored.name for stored in store.tree(str(moment)))])
 
 
 def remove_unfinished(store: Store, moment: int) -> None:
-    """What a job left that was killed more than a day before ``moment``."""
+    """Delete the leftovers of killed jobs that started more than a day before ``moment``."""
     complete = set(moments(store))
     for folder in store.folder("").folders:
         name = folder.strip("/")
@@ -110,7 +109,7 @@ def remove_unfinished(store: Store, moment: int) -> None:
 
 
 def outdated(retention: str, dumps: Sequence[int]) -> list[int]:
-    """Dumps that are older than the retention, as ``3 days``; never the newest one."""
+    """Return the dumps older than ``retention``, such as ``3 days``. The newest dump is always kept."""
     if not retention:
         return []
     hit = re.fullmatch(r"(\d+) (day|week|month|year)s?", retention.strip())
@@ -122,8 +121,8 @@ def outdated(retention: str, dumps: Sequence[int]) -> list[int]:
 
 
 def conninfo(database: str) -> str:
-    """For programs that would read a name with an equals sign as connection parameters.
+    """Return a connection string, because tools would misread a bare database name that contains ``=``.
 
-    A connection to a server that vanished ends after two minutes. Without that, a dump or a restore waits for hours.
+    A connection to a vanished server times out after two minutes instead of several hours.
     """
     return str(make_conninfo(dbname=database, **ALIVE))

@@ -1,4 +1,4 @@
-"""The logical backup pod's program: a dump of a replica, compressed, into a store, and back (spec instance 5)."""
+"""``logical-backup``: dump a replica to a store, or restore such a dump (spec instance 5)."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ from pgherd_instance.errors import InstanceError
 logger = logging.getLogger(__name__)
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-"""Where a pod finds its own token, and the certificate of the API server."""
+"""Directory with the pod's token and the API server's CA certificate."""
 
 
 def main(_: Sequence[str]) -> int:
-    """Returns 0 when the dump is complete, or restored where the environment names one.
+    """Take a dump, or restore the one in ``LOGICAL_BACKUP_RESTORE``. Return 0 on success.
 
-    :raises InstanceError: it cannot be made; nothing is left of it.
+    :raises InstanceError: it failed. A failed dump is never listed.
     """
-    # Process 1 drops a signal that it has no handler for.
+    # PID 1 drops signals that have no handler.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     environment = os.environ
     try:
@@ -48,7 +48,7 @@ def main(_: Sequence[str]) -> int:
             environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", ""), dump_store.moments(store)
         ):
             dump_store.remove(store, old)
-            logger.info("%d: removed, its time is over", old)
+            logger.info("%d: expired and deleted", old)
         dump_store.remove_unfinished(store, moment)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
@@ -67,8 +67,10 @@ def _restore(environment: Mapping[str, str], store: Store, wanted: str) -> None:
 
 
 def _dump(environment: Mapping[str, str], store: Store) -> int:
-    """Returns the moment that names the dump. A replica may end a long dump because it has to replay; the primary does
-    not, so it is the second try."""
+    """Take a dump and return its timestamp.
+
+    A replica may cancel a long dump because of a recovery conflict, so a failed dump is retried on the next source.
+    """
     moment, hosts = int(time.time()), sources(environment, pods(environment))[:2]
     for host in hosts:
         await_server(environment, host)
@@ -89,7 +91,7 @@ def _dump(environment: Mapping[str, str], store: Store) -> int:
 
 
 def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
-    """The cluster's members. Pods of poolers have a role, too."""
+    """Return the cluster's members. Pooler pods also have a role label and are filtered out."""
     server, token, authority = _api_server(environment)
     selector = f"{environment['CLUSTER_NAME_LABEL']}={environment['SCOPE']},spilo-role"
     path = f"/api/v1/namespaces/{environment['POD_NAMESPACE']}/pods?labelSelector={urllib.parse.quote(selector)}"
@@ -102,8 +104,7 @@ def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
 
 
 def _api_server(environment: Mapping[str, str]) -> tuple[str, str, str | None]:
-    """(address, token, file with the certificate to trust): of the kubeconfig that the node gives, else of the pod's
-    own account."""
+    """Return (address, token, CA file) from the node's kubeconfig, or else from the pod's service account."""
     if environment.get("KUBECONFIG"):
         config = yaml.safe_load(Path(environment["KUBECONFIG"]).read_text())
         return config["clusters"][0]["cluster"]["server"], config["users"][0]["user"]["token"], None
@@ -113,9 +114,9 @@ def _api_server(environment: Mapping[str, str]) -> tuple[str, str, str | None]:
 
 
 def sources(environment: Mapping[str, str], members: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Addresses to read from, the best first: a replica that streams, so that the primary is spared, then the primary.
+    """Return the addresses to dump from, best first: streaming replicas, to spare the primary, then the primary.
 
-    A replica that does not stream may lack anything that was written since it did.
+    Replicas that do not stream come last, because their data may be stale.
     """
 
     def order(pod: Mapping[str, Any]) -> int:
@@ -138,4 +139,4 @@ def await_server(environment: Mapping[str, str], host: str) -> None:
         if subprocess.run(["pg_isready", "--quiet", "--host", host]).returncode == 0:
             return
         time.sleep(pause)
-    raise InstanceError(f"the server at {host} takes no connections, after {attempts} attempts")
+    raise InstanceError(f"the server at {host} does not accept connections after {attempts} attempts")

@@ -1,17 +1,17 @@
-"""A major upgrade beside the living server: the new version catches up by logical replication, and then takes over.
+"""Major upgrade by logical replication: the new version catches up next to the running primary, then takes over.
 
-Invariant: **the new server has every row that the former one committed, or the former one goes on serving.** What comes
-after the last row is copied while neither server can be reached by anybody else, so nothing can come later.
+Invariant: **either the new server has every row that the old one committed, or the old one keeps serving.** The last
+changes are copied while no client can reach either server.
 
-1. :mod:`obstacles`: what logical replication cannot carry is named before anything begins.
-2. :mod:`preparation` makes a physical copy of the primary, lets it recover to exactly the position at which the
-   primary's replication slots begin (:mod:`publisher`), and upgrades this copy. The new server subscribes from that
-   position on (:mod:`subscriber`). Clients notice nothing of it. The program that does all this holds a lock; when it
-   dies, the pod's supervisor has its slots dropped, so that they keep no WAL for nobody, and the next try begins anew.
-3. When the new server is close behind, the former one stops, as in an upgrade in place (``pgherd_instance.upgrade``).
-4. :mod:`handover` starts both once more, where only they reach each other. The last changes follow, and the sequences,
-   which logical replication does not know. A crash up to here leads back to the former version.
-5. The folders are exchanged, and the new version serves. The former data are whole, and stay as the way back.
+1. :mod:`obstacles` first reports anything that logical replication cannot transfer.
+2. :mod:`preparation` takes a physical copy of the primary, recovers it to the exact position at which the replication
+   slots begin (:mod:`publisher`), and upgrades it. The new server subscribes from that position (:mod:`subscriber`).
+   Clients are not affected. The program holds a lock. If it dies, the supervisor drops its slots so that they retain no
+   WAL, and the next attempt starts over.
+3. When the lag is small, the old server stops, as in an in-place upgrade (``pgherd_instance.upgrade``).
+4. :mod:`handover` starts both servers privately. It transfers the last changes, and the sequences, which logical
+   replication omits. A crash up to this point returns to the old version.
+5. The directories are swapped and the new version serves. The old data stays intact for a :mod:`rollback`.
 
-The pause that clients notice has no part that grows with the data, or with the number of tables.
+The downtime does not depend on the size of the data or the number of tables.
 """

@@ -1,6 +1,6 @@
-"""An upgrade by logical replication, and the way back from it, as ``/scripts/inplace_upgrade.py`` begins them.
+"""Starts a logical upgrade or its rollback for ``/scripts/inplace_upgrade.py``.
 
-Both raise InstanceError while the present version goes on serving.
+If either raises InstanceError, the current version keeps serving.
 """
 
 from __future__ import annotations
@@ -20,30 +20,30 @@ from pgherd_instance.upgrade.store import Store
 
 CLOSE_WITHIN = 120.0
 GO = "go"
-"""File in the folder of the upgrades: the new version may take over."""
+"""Marker file in the upgrade directory: the new version may take over."""
 
 
 def say_go(place: Place) -> None:
-    """Whoever has asked for an upgrade that waits says when it goes on."""
+    """Allow a waiting upgrade to continue."""
     (place.folder / GO).touch()
 
 
 def follow_beside(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
-    """The new version follows, and takes over; when ``options.wait``, as soon as somebody says so."""
+    """Replicate to the new version and switch to it. With ``options.wait``, wait for ``--go`` before switching."""
     if tablespaces.are_there(place.data):
-        # A copy beside the data would need the same folders, and whoever removes it would remove theirs.
-        raise checks.Refused("there are tablespaces, which a copy in the same pod cannot have. Cure: upgrade in place")
+        # The copy would share the tablespace directories, and removing it would remove the primary's files.
+        raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
     require_none_kept(place)
     checks.check(place, store, wish, only=True)
     remove(place.new)
     if options.check:
-        store.report(wish.report("done", "nothing is in the way; the former version will follow the new one"))
+        store.report(wish.report("done", "all checks passed; the previous version will replicate from the new one"))
         return
     (place.folder / GO).unlink(missing_ok=True)
     reporter = Reporter(store, wish)
 
     def may_end() -> bool:
-        reporter.say("ready", f"PostgreSQL {wish.target} follows closely, and can take over")
+        reporter.say("ready", f"PostgreSQL {wish.target} has caught up and can take over")
         return not options.wait or (place.folder / GO).exists()
 
     source = preparation.Source.here(wish.source)
@@ -58,14 +58,14 @@ def follow_beside(place: Place, store: Store, wish: Journal, options: argparse.N
 
 
 def go_back(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
-    """The former version, which has followed, gets the last changes and takes over."""
+    """Let the previous version apply the last changes and take over."""
     checks.require_leader(store)
-    store.report(wish.report("check", "the former version gets the last changes; clients work"))
+    store.report(wish.report("check", "the previous version is applying the last changes; the database is available"))
     deadline = time.monotonic() + CLOSE_WITHIN
 
     def limited(_: str) -> None:
         if time.monotonic() > deadline:
-            raise checks.Refused("the former version does not come close to the present one")
+            raise checks.Refused("the previous version did not catch up in time")
 
     preparation.catch_up(place, preparation.Source.here(wish.source), say=limited)
     postmaster.end(place.data.with_name(wish.beside), gently=True)

@@ -1,7 +1,7 @@
-"""The last changes, and the sequences, from the former server to the new one, while nobody else reaches either.
+"""Transfers the last changes and the sequences to the new server while no client can reach either server.
 
-Runs in the pod's main program, when the former server has stopped. Nothing in here harms the former data: as long as
-the folders are not exchanged, they serve again after any failure.
+Runs in the pod's main program after the old server has stopped. The old data is not harmed: until the directories are
+swapped, it serves again after any failure.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd_instance.upgrade.lock import SLOTS
 from pgherd_instance.upgrade.place import Place
 
 PATIENCE = 30.0
-"""Seconds for the last changes. The new server was close behind; clients wait."""
+"""Seconds allowed for the last changes. The lag was small, and clients are waiting."""
 EVERY = 0.02
 PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
 MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
@@ -32,16 +32,16 @@ WHERE pg_catalog.starts_with(slot_name, %s) AND confirmed_flush_lsn >= %s::pg_ls
 """
 FORMER = {
     "port": PORT,
-    # Slots that the data have want their room.
+    # Enough for all slots that exist in the data directory.
     "max_replication_slots": "1000",
-    # WAL that the archive lacks stays until the cluster's own archiver has it.
+    # Retain unarchived WAL for the cluster's own archiver.
     "archive_mode": "on",
     "archive_command": "",
 }
 
 
 def complete(place: Place, entry: Journal) -> str:
-    """Why the new data cannot serve; empty when they have everything."""
+    """Run the handover. Return the reason if it failed, else ''."""
     former = Path(place.program(entry.source, "postgres")).parent
     try:
         with private_server(place.data, former, {**FORMER, **subscriber.limits(place)}, place.environment()) as socket:
@@ -65,17 +65,19 @@ def complete(place: Place, entry: Journal) -> str:
 
 
 def origin(place: Place, entry: Journal) -> Path:
-    """The folder of the data that take over."""
+    """Return the directory of the data that takes over."""
     return place.data.with_name(entry.beside) if entry.beside else place.new
 
 
 def _await_last_change(source: str, databases: int) -> None:
-    """The slot of each database has confirmed a position after the last commit, so the new server has that durably,
-    too. A slot that is missing confirms nothing."""
+    """Wait until every database's slot confirms a position after the last commit.
+
+    The new server has then flushed all commits. A missing slot counts as unconfirmed.
+    """
     with publisher.connected(source, "postgres") as server:
         if prepared := server.execute(PREPARED).fetchone():
-            # Its changes come when it commits, and whoever prepared it was promised that it can.
-            raise InstanceError(f"the transaction {prepared[0]} is prepared, and only the former version can commit it")
+            # Its changes replicate only at commit, and the client was promised that it can commit.
+            raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
         server.execute(MARK)
         row = server.execute(POSITION).fetchone()
         assert row is not None
@@ -84,5 +86,5 @@ def _await_last_change(source: str, databases: int) -> None:
             if server.execute(CONFIRMED, (SLOTS, row[0])).fetchone() == (databases,):
                 return
             if time.monotonic() > deadline:
-                raise InstanceError(f"it took longer than {PATIENCE:.0f} s")
+                raise InstanceError(f"timed out after {PATIENCE:.0f} s")
             time.sleep(EVERY)

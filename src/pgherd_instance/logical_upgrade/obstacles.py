@@ -1,6 +1,6 @@
-"""What logical replication does not carry, or would break, each with what mends it.
+"""Finds objects that logical replication would lose or break, each with a fix.
 
-They are looked for beside those that every upgrade has (:mod:`pgherd_instance.upgrade.obstacles`).
+These checks add to those of every upgrade (:mod:`pgherd_instance.upgrade.obstacles`).
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slo
 """
 SUBSCRIPTIONS = "SELECT subname FROM pg_catalog.pg_subscription WHERE subname <> %s ORDER BY 1"
 SPARE = 2
-"""Slots and senders that stay free."""
-# The subscriber looks for the former row of each change. Without a key it compares all columns, which these cannot.
+"""Number of slots and WAL senders that must stay free."""
+# Without a key, the subscriber finds a changed row by comparing all columns. The listed types cannot be compared.
 WITHOUT_IDENTITY = """
 SELECT n.nspname, c.relname, EXISTS (
   SELECT FROM pg_catalog.pg_attribute AS a JOIN pg_catalog.pg_type AS t ON t.oid = a.atttypid
@@ -51,12 +51,12 @@ FROM pg_catalog.pg_trigger AS t JOIN pg_catalog.pg_class AS c ON c.oid = t.tgrel
 JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
 WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal ORDER BY 1, 2, 3
 """
-# They keep data in ways of their own, of which the publication knows nothing.
+# These extensions store data in ways that a publication does not cover.
 FOREIGN_STORES = "SELECT extname FROM pg_catalog.pg_extension WHERE extname IN ('citus', 'timescaledb') ORDER BY 1"
 
 
 def find(conninfo: str) -> Iterator[Obstacle]:
-    """``conninfo``: of the primary, as its superuser. Raises psycopg.Error."""
+    """Yield the obstacles. ``conninfo`` connects to the primary as superuser. Raises psycopg.Error."""
     databases = publisher.databases(conninfo)
     with connected(conninfo, "postgres") as server:
         yield from _of_the_server(server, len(databases))
@@ -82,9 +82,9 @@ def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
                 f'spec.postgresql.parameters.{name}: "{needed}", which restarts each member once',
             )
     for (slot,) in server.execute(OTHER_SLOTS, (SLOTS,)).fetchall():
-        yield Obstacle(f"the logical replication slot {slot} would not be there any more", f"drop it, or {IN_PLACE}")
+        yield Obstacle(f"the logical replication slot {slot} would be lost", f"drop it, or {IN_PLACE}")
     for (name,) in server.execute(SUBSCRIPTIONS, (NAME,)).fetchall():
-        yield Obstacle(f"the subscription {name} would not be there any more", f"drop it, or {IN_PLACE}")
+        yield Obstacle(f"the subscription {name} would be lost", f"drop it, or {IN_PLACE}")
 
 
 def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
@@ -93,7 +93,7 @@ def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
         full = sql.SQL("ALTER TABLE {} REPLICA IDENTITY FULL").format(name).as_string(server)
         yield Obstacle(
             f"the table {schema}.{table} of database {database} has no primary key",
-            "give it one" if incomparable else f"{in_database(database, full)}, or give it one",
+            "add a primary key" if incomparable else f"{in_database(database, full)}, or add a primary key",
         )
     for schema, table in server.execute(UNLOGGED).fetchall():
         logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
@@ -103,7 +103,7 @@ def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
         )
     row = server.execute(LARGE_OBJECTS).fetchone()
     if row is not None and row[0]:
-        yield Obstacle(f"{row[0]} large objects of database {database} would not follow their changes", IN_PLACE)
+        yield Obstacle(f"changes to {row[0]} large objects of database {database} would not be replicated", IN_PLACE)
     for schema, table, trigger in server.execute(ALWAYS).fetchall():
         change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
             sql.Identifier(str(schema), str(table)), sql.Identifier(str(trigger))
@@ -113,4 +113,4 @@ def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
             f"{in_database(database, change.as_string(server))}, or {IN_PLACE}",
         )
     for (extension,) in server.execute(FOREIGN_STORES).fetchall():
-        yield Obstacle(f"logical replication does not know the tables of {extension} in {database}", IN_PLACE)
+        yield Obstacle(f"logical replication does not support the tables of {extension} in {database}", IN_PLACE)

@@ -1,7 +1,7 @@
-"""The new version beside the living primary: copied, upgraded, and following closely.
+"""Copies the running primary, upgrades the copy, and lets it catch up.
 
-Everything lies in ``place.new`` and belongs to the program that runs this; what is left of one that died is removed by
-the next, or by the next start of the pod.
+All files are in ``place.new`` and belong to the running program. If it dies, the next attempt or the next pod start
+removes them.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from pgherd_instance.upgrade.place import Place, major_of, remove_new, run
 logger = logging.getLogger(__name__)
 
 CLOSE = 1024 * 1024
-"""Bytes of WAL that the new server may lack when the former one stops: some milliseconds of work."""
+"""Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
 PAUSE = 0.5
 FULL = "the volume is almost full"
 MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
@@ -48,7 +48,7 @@ class _VolumeFull(BaseException):
 
 @dataclass(frozen=True)
 class Source:
-    """The living primary. ``conninfo`` is that of its superuser."""
+    """The running primary. ``conninfo`` connects as superuser."""
 
     conninfo: str
     version: str
@@ -59,10 +59,11 @@ class Source:
 
 
 def prepare(place: Place, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
-    """``place.new`` becomes data of the version ``target``, which follow the primary until ``may_end`` says yes. They
-    are at rest afterwards, and the primary's slots keep what they lack. ``say`` is told how far it is.
+    """Build version ``target`` in ``place.new`` and replicate to it until ``may_end`` returns True.
 
-    :raises InstanceError: and then nothing of it is left at the primary.
+    The new server is then shut down, and the primary's slots retain later changes. ``say`` receives progress messages.
+
+    :raises InstanceError: the preparation failed and was removed from the primary.
     """
     forget(place, source)
     (place.folder / PUBLISHED).touch()
@@ -76,8 +77,10 @@ def prepare(place: Place, source: Source, target: str, say: Say, may_end: Callab
 
 @contextmanager
 def while_there_is_room(place: Place) -> Iterator[None]:
-    """InstanceError comes out of the block as soon as the volume is almost full, whatever works in it: the copy, and
-    the WAL that it needs, must not stop the living server."""
+    """Interrupt the block with InstanceError as soon as the volume is almost full.
+
+    The copy and the WAL that it retains must not stop the running server.
+    """
 
     def give_up(*_: object) -> None:
         raise _VolumeFull
@@ -89,7 +92,7 @@ def while_there_is_room(place: Place) -> Iterator[None]:
                 return
 
     ended, former = threading.Event(), signal.signal(signal.SIGUSR2, give_up)
-    watcher = threading.Thread(target=watch, name="room", daemon=True)
+    watcher = threading.Thread(target=watch, name="disk-space", daemon=True)
     watcher.start()
     try:
         yield
@@ -102,10 +105,10 @@ def while_there_is_room(place: Place) -> Iterator[None]:
 
 
 def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
-    say("copying the data; clients work")
+    say("copying the data; the database is available")
     with listening(say):
         position = _copy(place, source, target)
-    say("the new version catches up; clients work")
+    say("the new version is catching up; the database is available")
     settings = {
         **subscriber.settings(place, len(publisher.databases(source.conninfo)), target),
         **_open_to_replicas(place),
@@ -124,7 +127,7 @@ def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Calla
 
 
 def forget(place: Place, source: Source) -> None:
-    """Remove whatever there is of a preparation, here and at the primary."""
+    """Remove all traces of a preparation, from the volume and from the primary."""
     publisher.withdraw(source.conninfo)
     remove_new(place)
     (place.folder / PUBLISHED).unlink(missing_ok=True)
@@ -134,20 +137,23 @@ def forget(place: Place, source: Source) -> None:
 def server_beside(
     place: Place, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
 ) -> Iterator[str]:
-    """A server on ``data`` that only this pod reaches; the folder of its socket. Its subscriptions find the publisher
-    by libpq's variables ``publisher_at``, so that no password is in its catalogue."""
+    """Run a private server on ``data`` and yield its socket directory.
+
+    Its subscriptions find the publisher through the libpq variables in ``publisher_at``, which keeps the password out
+    of the catalog.
+    """
     programs = Path(place.program(major_of(data), "postgres")).parent
     with private_server(data, programs, settings, publisher_at) as socket:
         yield socket
 
 
 def reach(place: Place, socket: str) -> str:
-    """Conninfo of a server that only this pod reaches."""
+    """Return the connection string of a private server."""
     return make_conninfo(host=socket, port=PORT, user=place.superuser.name)
 
 
 def _open_to_replicas(place: Place) -> Mapping[str, str]:
-    """Settings with which other pods can copy the new server (:mod:`copies`)."""
+    """Return the settings that let other pods copy the new server (:mod:`replica_copies`)."""
     postgresql = connection.patroni()["postgresql"]
     rules = place.folder / "pg_hba.conf"
     rules.write_text(f"local all all trust\nhostssl replication {connection.roles()[-1].name} all md5\n")
@@ -157,21 +163,21 @@ def _open_to_replicas(place: Place) -> Mapping[str, str]:
         "ssl": "on",
         "listen_addresses": postgresql["listen"].rpartition(":")[0].strip("[]"),
         "hba_file": str(rules),
-        # A standby that loses its connection for a moment finds what it missed.
+        # Lets a standby resume after a short disconnection.
         "wal_keep_size": "1GB",
     }
 
 
 def as_superuser(place: Place) -> dict[str, str]:
-    """How a server beside the living primary reaches it."""
+    """Return the libpq variables with which a private server connects to the primary."""
     server = connection.local()
     variables = {"PGHOST": server["host"], "PGPORT": server["port"], "PGUSER": server["user"]}
     return {**place.environment(), **variables, "PGPASSWORD": server["password"]}
 
 
 def _copy(place: Place, source: Source, target: str) -> str:
-    """Copy the primary, end the copy's recovery where the slots begin, and upgrade it; that position."""
-    # Its new cluster lies beside it, as for a clone of an older version.
+    """Copy the primary, recover the copy to the start of the slots, upgrade it, and return that position."""
+    # The upgraded cluster is created next to the copy, as for a clone of an older version.
     copy = Copy(replace(place, data=place.new), place.new, target, _preloaded(source))
     server = connection.local()
     replication = connection.roles()[-1]
@@ -187,7 +193,7 @@ def _copy(place: Place, source: Source, target: str) -> str:
         "primary_conninfo": reached,
         "primary_slot_name": COPY_SLOT,
         "recovery_target_lsn": position,
-        # A transaction that commits right there comes by way of its slot.
+        # A transaction that commits exactly here arrives through its slot.
         "recovery_target_inclusive": "off",
         "recovery_target_action": "promote",
     }
@@ -204,7 +210,7 @@ def _preloaded(source: Source) -> str:
 
 
 def _analyze(place: Place, target: str, socket: str) -> None:
-    """Statistics do not come along, and without them the first minutes of the new version would be slow."""
+    """Collect statistics. Without them, the new version would be slow for its first minutes."""
     command = [place.program(target, "vacuumdb"), "--all", "--analyze-only", "--quiet"]
     analyzed = run(place, [*command, "--maintenance-db", reach(place, socket)])
     if analyzed.returncode:
@@ -212,7 +218,7 @@ def _analyze(place: Place, target: str, socket: str) -> None:
 
 
 def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda _: None) -> None:
-    """Until the server beside is close behind. ``conninfo`` names it, where nobody else looks after it."""
+    """Wait until the subscriber's lag is small. If its ``conninfo`` is given, also check it for errors."""
     while True:
         if conninfo:
             subscriber.check(conninfo)
@@ -221,13 +227,13 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
         if connected_all and behind <= CLOSE:
             return
         if not disk_space.measure(place.data.parent).takes(0):
-            raise InstanceError(f"{FULL}, and the server beside lacks {behind >> 20} MiB")
-        say(f"the new version catches up: {behind >> 20} MiB are left; clients work")
+            raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")
+        say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
         time.sleep(PAUSE)
 
 
 def clean_up(_: Sequence[str]) -> int:
-    """Nobody needs any more what an upgrade published and copied. Returns the exit status of the program."""
+    """Remove the publications, slots and copy of an abandoned upgrade. Return the exit status."""
     place = Place.configured(connection.patroni())
     with lock.held(place.folder) as is_alone:
         if is_alone and not (place.folder / FOLLOWS).exists():

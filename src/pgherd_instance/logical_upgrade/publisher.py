@@ -1,12 +1,11 @@
-"""What the primary gives to the new server: a publication, and a slot in each database that remembers its position.
+"""The publishing side of a logical upgrade: one publication and one slot per database.
 
-A slot keeps WAL until the new server has it. When Patroni starts, it drops every slot that it does not know, but leaves
-these alone while somebody needs them (:mod:`pgherd_instance.patroni.upgrades`).
+A slot retains WAL until the subscriber has it. Patroni drops unknown slots at startup, but keeps these while they are
+needed (:mod:`pgherd_instance.patroni.upgrades`).
 
-Logical replication carries rows, not definitions. So an event trigger refuses to change definitions while the new
-version follows. It looks for the slots, and without them it lets everything pass: whatever becomes of an upgrade,
-nobody is locked out. Once the new version serves, the former one follows, and must not keep anybody from working: then
-the trigger notes each change of a table, and warns that it ends the way back.
+Logical replication does not transfer DDL, so an event trigger rejects DDL while the new version replicates. It does so
+only while the slots exist, so a failed upgrade never locks users out. After the switch, the old version replicates and
+must not restrict users. The trigger then only records table changes and warns that they end the lossless rollback.
 """
 
 from __future__ import annotations
@@ -24,15 +23,15 @@ from pgherd_instance.errors import InstanceError
 from pgherd_instance.upgrade.lock import SLOTS
 
 NAME = "pgherd_upgrade"
-"""Of the publication, the subscription, the event triggers and their schema."""
+"""Name of the publication, the subscription, the event triggers and their schema."""
 COPY_SLOT = f"{SLOTS}copy"
-"""It keeps WAL for the physical copy, until that has reached the position of the others."""
+"""Slot that retains WAL for the physical copy until it reaches the logical slots."""
 DATABASES = """
 SELECT datname, oid::bigint FROM pg_catalog.pg_database
 WHERE datallowconn AND datname <> 'template1' ORDER BY datname
 """
 LOGICAL_SLOT = "SELECT lsn::text FROM pg_catalog.pg_create_logical_replication_slot(%s, 'pgoutput')"
-# A commit with content is flushed at once, so the copy, which waits for a record after its target, sees one.
+# The copy needs a record after its recovery target. A commit with content is flushed at once.
 FLUSHED_RECORD = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the copy ends here')"
 OUR_SLOTS = (
     "SELECT slot_name, database FROM pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name, %s)"
@@ -54,7 +53,7 @@ FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical' AND pg_catalog.
 SCHEMA: tuple[LiteralString, ...] = (
     "CREATE SCHEMA {name}",
     "GRANT USAGE ON SCHEMA {name} TO PUBLIC",
-    # No publication has unlogged tables, and the subscriber need not know this one.
+    # Unlogged tables are never published, so the subscriber does not need this one.
     "CREATE UNLOGGED TABLE {name}.changes (change text)",
 )
 REFUSE: LiteralString = """
@@ -75,9 +74,9 @@ BEGIN
       AND command_tag NOT IN ('REFRESH MATERIALIZED VIEW', 'REINDEX') LIMIT 1;
   END IF;
   IF changed IS NOT NULL THEN
-    RAISE EXCEPTION 'no definition can be changed while PostgreSQL is being upgraded: %', changed
+    RAISE EXCEPTION 'DDL is not allowed while PostgreSQL is being upgraded: %', changed
       USING ERRCODE = 'object_not_in_prerequisite_state',
-            HINT = 'Try again afterwards. "pgherd why" tells how far the upgrade is.';
+            HINT = 'Try again after the upgrade. "pgherd why" shows its progress.';
   END IF;
 END $$"""
 NOTE: LiteralString = """
@@ -92,12 +91,12 @@ BEGIN
   ELSE
     SELECT object_identity INTO changed FROM pg_event_trigger_ddl_commands()
     WHERE object_type IN ('table', 'table column', 'type') AND schema_name IS DISTINCT FROM 'pg_temp'
-      AND object_identity <> 'public.postgres_log' LIMIT 1;  -- each new primary makes that one anew
+      AND object_identity <> 'public.postgres_log' LIMIT 1;  -- each new primary recreates it
   END IF;
   IF changed IS NOT NULL AND NOT EXISTS (SELECT FROM {name}.changes) THEN
     INSERT INTO {name}.changes (change) VALUES (format('%s of %s by %s', tg_tag, changed, session_user));
-    RAISE WARNING 'the way back to the former version of PostgreSQL ends here, because it does not learn of: %', changed
-      USING HINT = 'What is written from now on would be lost on the way back.';
+    RAISE WARNING 'this change ends replication to the previous PostgreSQL version: %', changed
+      USING HINT = 'A rollback of the upgrade would lose all writes from now on.';
   END IF;
 END $$"""
 WATCH: tuple[LiteralString, ...] = (
@@ -121,14 +120,13 @@ WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
 """
 LARGE_OBJECTS = "SELECT EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata)"
 AT_ONCE = 500
-"""Sequences that one statement reads."""
+"""Number of sequences read per statement."""
 Server = psycopg.Connection[tuple[Any, ...]]
 
 
 @contextlib.contextmanager
 def connected(conninfo: str, database: str) -> Iterator[Server]:
-    """As the superuser, whose statements wait for nobody longer than a few seconds. They clear up also when the volume
-    is nearly full, and nobody else may write."""
+    """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database."""
     options = "-c search_path=pg_catalog -c lock_timeout=5s -c statement_timeout=0 -c client_min_messages=warning"
     options += " -c default_transaction_read_only=off"
     with psycopg.connect(make_conninfo(conninfo, dbname=database, options=options), autocommit=True) as server:
@@ -136,24 +134,23 @@ def connected(conninfo: str, database: str) -> Iterator[Server]:
 
 
 def databases(conninfo: str) -> Mapping[str, int]:
-    """Name → oid of each database that is carried over."""
+    """Return name → OID for each replicated database."""
     with connected(conninfo, "postgres") as server:
         return {str(name): int(oid) for name, oid in server.execute(DATABASES).fetchall()}
 
 
 def slots(conninfo: str) -> Mapping[str, str]:
-    """Database → its slot."""
+    """Return the slot name for each database."""
     with connected(conninfo, "postgres") as server:
         found = server.execute(OUR_SLOTS, (SLOTS,)).fetchall()
     return {str(database): str(slot) for slot, database in found if database is not None}
 
 
 def publish(conninfo: str, *, holds: bool) -> str:
-    """Publish all rows of all databases; the position (LSN) at which a copy has to begin.
+    """Publish all tables of all databases, and return the LSN at which replication begins.
 
-    ``holds``: nobody can change definitions. Else the first change of one is noted (:func:`changes`).
-
-    Every transaction that commits there or later comes by way of the slots, whole.
+    Every transaction that commits at or after this LSN arrives completely through the slots. With ``holds``, DDL is
+    rejected. Otherwise the first DDL change is recorded (:func:`changes`).
     """
     position = ""
     for database, oid in databases(conninfo).items():
@@ -170,41 +167,41 @@ def publish(conninfo: str, *, holds: bool) -> str:
 
 
 def withdraw(conninfo: str) -> None:
-    """Remove all of it. To be called as often as one likes; nobody may use the slots any more."""
+    """Undo :func:`publish`. Idempotent. The slots must no longer be in use."""
     with connected(conninfo, "postgres") as server:
-        # A sender ends some moments after its reader.
+        # A WAL sender exits shortly after its client.
         while server.execute(END_SENDERS, (SLOTS,)).fetchone() != (0,):
             time.sleep(EVERY)
         server.execute(DROP_SLOTS, (SLOTS,))
         is_replica = server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() != (False,)
-    # A replica has the definitions of its primary, which takes care of them when it is promoted.
+    # A replica cannot drop the objects. They are cleaned up at its promotion.
     for database in () if is_replica else databases(conninfo):
         forget(conninfo, database)
 
 
 def forget(conninfo: str, database: str) -> None:
-    """Remove what :func:`publish` defined in one database, or what a copy of it brought along."""
+    """Drop the objects that :func:`publish` created, in one database or a copy of it."""
     with connected(conninfo, database) as server:
         for statement in FORGET:
             server.execute(sql.SQL(statement).format(**NAMES))
 
 
 def forget_abandoned(server: Server) -> None:
-    """The same in a database that came here with them, by a failover or out of a backup: nobody follows then."""
+    """Drop those objects if their slots are gone, as after a failover or a restore."""
     if server.execute(ABANDONED, (NAME, SLOTS)).fetchone() == (True,):
         for statement in FORGET:
             server.execute(sql.SQL(statement).format(**NAMES))
 
 
 def behind(conninfo: str) -> tuple[int, bool]:
-    """(bytes of WAL that the slowest subscription lacks, whether all of them are connected)."""
+    """Return (lag of the slowest subscription in bytes, True if all are connected)."""
     with connected(conninfo, "postgres") as server:
         row = server.execute(BEHIND, (SLOTS,)).fetchone()
     return (int(row[0] or 0), bool(row[1])) if row else (0, False)
 
 
 def changes(conninfo: str) -> list[str]:
-    """The first change of a definition in each database, as far as there is one."""
+    """Return the first recorded DDL change of each database."""
     noted = []
     for database in slots(conninfo):
         with connected(conninfo, database) as server:
@@ -214,15 +211,15 @@ def changes(conninfo: str) -> list[str]:
 
 
 def require_no_large_objects(conninfo: str) -> None:
-    """Raises InstanceError for a database that has some. They are no rows of a table, and no trigger holds them."""
+    """Raise InstanceError if a database has large objects. They are not replicated, and no trigger can prevent them."""
     for database in databases(conninfo):
         with connected(conninfo, database) as server:
             if server.execute(LARGE_OBJECTS).fetchone() == (True,):
-                raise InstanceError(f"large objects were made meanwhile in database {database}; they do not follow")
+                raise InstanceError(f"large objects were created in database {database} and cannot be replicated")
 
 
 def sequences(conninfo: str, database: str) -> list[tuple[str, int, bool]]:
-    """(qualified name, last value, whether it was called) of each."""
+    """Return (qualified name, ``last_value``, ``is_called``) for each sequence."""
     with connected(conninfo, database) as server:
         names = [sql.Identifier(str(schema), str(name)) for schema, name in server.execute(SEQUENCES).fetchall()]
         values: list[tuple[str, int, bool]] = []

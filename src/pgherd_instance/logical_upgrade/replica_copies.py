@@ -1,8 +1,7 @@
-"""Replicas have the new version before it takes over, so that the cluster is never left with one copy.
+"""Gives replicas the new version before the switch, so that the cluster never has only one copy of its data.
 
-Each replica's pod copies the new server, which follows beside the primary, and goes on as its standby, beside the
-present data. When the new version takes over, the pod exchanges the two folders and has nothing left to copy
-(:mod:`pgherd_instance.upgrade.follow`).
+Each replica's pod copies the new server and runs the copy as its standby, next to the current data. At the switch, the
+pod only has to swap the two directories (:mod:`pgherd_instance.upgrade.follow`).
 """
 
 from __future__ import annotations
@@ -30,21 +29,21 @@ from pgherd_instance.upgrade.store import Store
 
 PAUSE = 1.0
 PATIENCE = 600.0
-"""Seconds without the new server after which nobody needs the copy any more."""
+"""Seconds without a connection to the new server after which the copy is discarded."""
 RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
 
 
 def follow_copy(place: Place, store: Store, wish: Journal, _: argparse.Namespace) -> None:
-    """Runs until the pod exchanges its data, or somebody ends it. Raises InstanceError when the copy fails."""
+    """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
     reporter, folder, note = Reporter(store, wish), place.kept(wish.target), place.folder / COPY
-    if note.exists():  # of a program that died
+    if note.exists():  # left by a crashed run
         remove(folder)
     require_none_kept(place)
     local = make_conninfo(**connection.local())
     if lacking := checks.lacking_room(place, local, copies=True):
         raise checks.Refused(*lacking)
     journal.durably(note, folder.name)
-    reporter.say("check", f"PostgreSQL {wish.target} is copied beside the present data")
+    reporter.say("check", f"copying PostgreSQL {wish.target} next to the current data")
     replication = connection.roles()[-1]
     environment = {**place.environment(), "PGPASSWORD": replication.password}
     try:
@@ -84,6 +83,6 @@ def _stay(conninfo: str, reporter: Reporter, version: str) -> None:
         with publisher.connected(conninfo, "postgres") as server:
             if server.execute(RECEIVES).fetchone() != (0,):
                 received = time.monotonic()
-                reporter.say("ready", f"a standby of PostgreSQL {version} follows")
+                reporter.say("ready", f"a standby of PostgreSQL {version} is streaming")
         time.sleep(PAUSE)
-    raise InstanceError("the new version is not there any more")
+    raise InstanceError("the server of the new version is unreachable")

@@ -1,11 +1,11 @@
-"""The former version follows the new one, so that going back loses nothing.
+"""Replicates from the new version to the old one, so that a rollback loses no data.
 
-When the new version takes over, both servers have the same rows. The new one gets slots of its own there, and this
-file's :class:`Note` beside the data says where they begin. From then on the pod's supervisor keeps a program running
-(:func:`main`) that starts the former server where nobody else reaches it, and lets it subscribe.
+At the switch, both servers have the same rows. The new one creates slots, and a :class:`Note` next to the data records
+where they begin. From then on the supervisor keeps :func:`main` running, which starts the old server privately as a
+subscriber.
 
-The way back ends with :func:`give_up`: when a table is defined anew, when the volume gets full, or when another member
-leads, because slots belong to one server. The former data stay as they were then, until somebody confirms the upgrade.
+Replication stops (:func:`give_up`) if a table definition changes, the volume fills up, or another member becomes the
+leader, because slots exist on one server only. The old data then stays unchanged until the user confirms the upgrade.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
 
 @dataclass(frozen=True)
 class Note:
-    """``folder`` beside the data folder has the former data; their subscriptions begin at ``position``."""
+    """The name of the old data's directory, and the LSN at which its subscriptions begin. Stored as JSON."""
 
     folder: str
     position: str
@@ -48,7 +48,7 @@ def write(place: Place, note: Note) -> None:
 
 
 def read(place: Place) -> Note | None:
-    """None when no former data follow."""
+    """Return the note, or None if no old version replicates."""
     try:
         return Note(**json.loads(_file(place).read_text()))
     except OSError:
@@ -56,7 +56,7 @@ def read(place: Place) -> Note | None:
 
 
 def forget(place: Place) -> None:
-    """No former data follow any more."""
+    """Remove the note."""
     _file(place).unlink(missing_ok=True)
 
 
@@ -65,7 +65,7 @@ def _file(place: Place) -> Path:
 
 
 def main(_: Sequence[str]) -> int:
-    """Runs until the way back ends, or the pod does. Returns the exit status of the program."""
+    """Replicate until that becomes impossible or the pod stops. Return the exit status."""
     patroni = connection.patroni()
     place, store = Place.configured(patroni), Store(patroni)
     note = read(place)
@@ -75,21 +75,21 @@ def main(_: Sequence[str]) -> int:
         try:
             reason = _follow(place, store, note)
         except InstanceError as error:
-            # The former server does not start, or cannot apply a change; unless the whole pod is ending.
+            # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
             publisher.slots(make_conninfo(**connection.local()))
             reason = str(error)
     except psycopg.OperationalError as error:
-        # The server may be starting, or ending; the supervisor tries again.
-        logger.info("the former version does not follow now: %s", str(error).strip())
+        # The server may be starting or stopping. The supervisor retries.
+        logger.info("replication to the previous version is interrupted: %s", str(error).strip())
         return 1
     give_up(place)
-    logger.warning("the way back ends: %s", reason)
+    logger.warning("replication to the previous version has ended: %s", reason)
     store.tell_former_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
     return 0
 
 
 def _follow(place: Place, store: Store, note: Note) -> str:
-    """Returns why the way back ends."""
+    """Replicate for as long as possible, and return the reason for stopping."""
     primary, data = make_conninfo(**connection.local()), place.data.with_name(note.folder)
     if other := _other_leader(store):
         return other
@@ -120,9 +120,9 @@ def _identifier(place: Place, note: Note) -> str:
 
 
 def _other_leader(store: Store) -> str:
-    """Empty while nobody leads: then this member may be the next one."""
+    """Return a message if another member is the leader. Without a leader, this member may still become it."""
     leader = store.look().leader
-    return f"{leader.name} leads" if leader and leader.name not in ("", store.name) else ""
+    return f"{leader.name} is the leader" if leader and leader.name not in ("", store.name) else ""
 
 
 def _takes_writes(conninfo: str) -> bool:
@@ -131,7 +131,7 @@ def _takes_writes(conninfo: str) -> bool:
 
 
 def give_up(place: Place) -> None:
-    """The former data follow no more. The pod's supervisor has their slots dropped."""
+    """Stop replicating to the old version. The supervisor drops the slots."""
     note = read(place)
     forget(place)
     if note is not None:

@@ -1,7 +1,7 @@
-"""The new server's side: a subscription in each database, from exactly the position at which its data were copied.
+"""The subscribing side of a logical upgrade: one subscription per database, starting exactly where the copy ends.
 
-The subscriptions log in as the superuser through the pod's own socket. The password is in the environment of the new
-server and in no catalogue.
+Subscriptions connect as superuser through the pod's socket. The password is in the subscriber's environment, not in a
+catalog.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pgherd_instance.logical_upgrade.publisher import NAME, connected
 from pgherd_instance.upgrade.place import Place, control
 
 PORT = "5433"
-"""Not that of the pod's own server, whose address the new one shares for its replicas."""
+"""Differs from the primary's port, because replicas reach both servers at the same address."""
 SUBSCRIBE = """
 CREATE SUBSCRIPTION {name} CONNECTION {publisher} PUBLICATION {name}
 WITH (enabled = false, create_slot = false, copy_data = false, slot_name = {slot}{options})
@@ -49,18 +49,18 @@ KEPT = {
     "wal_level": "wal_level setting",
     "wal_log_hints": "wal_log_hints setting",
 }
-"""Parameters that are written into the WAL, and what the control file calls them. Replicas have to follow them, so both
-servers have those of the cluster."""
+"""Parameters that are recorded in the WAL → their names in ``pg_controldata``. Replicas depend on them, so both servers
+use the cluster's values."""
 
 
 def limits(place: Place) -> Mapping[str, str]:
-    """Parameters of the cluster, as the control file of its data names them."""
+    """Read those parameters from the control file."""
     state = control(place, place.data)
     return {name: state[noted] for name, noted in KEPT.items()}
 
 
 def settings(place: Place, databases: int, version: str) -> Mapping[str, str]:
-    """Parameters with which a server of this major ``version`` can follow so many databases."""
+    """Return the parameters that a server of major ``version`` needs to subscribe to this many databases."""
     cluster = limits(place)
     origins = {"max_active_replication_origins": str(databases + 10)} if int(version) >= 18 else {}
     return {
@@ -68,11 +68,11 @@ def settings(place: Place, databases: int, version: str) -> Mapping[str, str]:
         "port": PORT,
         "max_logical_replication_workers": str(2 * databases + 4),
         **cluster,
-        # One for each database, and those that start them.
+        # One worker per database, plus the launchers.
         "max_worker_processes": str(max(int(cluster["max_worker_processes"]), databases + 2)),
         "max_replication_slots": str(databases + 10),
         "shared_buffers": "64MB",
-        # The new version gives its own changes to the former one later.
+        # The new version later publishes its changes to the old one.
         "wal_level": "logical",
         # A worker that lost its connection tries again after this time.
         "wal_retrieve_retry_interval": "200ms",
@@ -80,19 +80,21 @@ def settings(place: Place, databases: int, version: str) -> Mapping[str, str]:
 
 
 def subscribe(conninfo: str, source: str, position: str, version: int) -> None:
-    """``conninfo``: of the new server, which has this major ``version``. ``source``: of the primary. Changes that
-    committed before ``position`` are in the new server's data already. Doing it twice does it once."""
+    """Subscribe the server at ``conninfo``, which has major ``version``, to the primary at ``source``. Idempotent.
+
+    The subscriber must already contain all commits before ``position``.
+    """
     options = sql.SQL(", disable_on_error = true" if version >= 15 else "")
     for database, slot in publisher.slots(source).items():
         publisher.forget(conninfo, database)
-        # Where the primary is, and the password, are in the new server's environment.
+        # The primary's address and password are in the subscriber's environment.
         text = make_conninfo(dbname=database, application_name=NAME)
         statement = sql.SQL(SUBSCRIBE).format(
             name=sql.Identifier(NAME), publisher=sql.Literal(text), slot=sql.Literal(slot), options=options
         )
         with connected(conninfo, database) as server, server.transaction():
             row = server.execute(ORIGIN, (NAME,)).fetchone()
-            if row is not None:  # an earlier try came as far as this
+            if row is not None:  # created by an earlier attempt
                 continue
             server.execute(statement)
             row = server.execute(ORIGIN, (NAME,)).fetchone()
@@ -102,14 +104,14 @@ def subscribe(conninfo: str, source: str, position: str, version: int) -> None:
 
 
 def require_databases(conninfo: str, source: str) -> None:
-    """Raises InstanceError when the primary has a database that the server which follows lacks: nothing holds those."""
+    """Raise InstanceError if the subscriber lacks a database. No trigger can prevent CREATE DATABASE."""
     if missing := publisher.databases(source).keys() - publisher.databases(conninfo).keys():
         names = ", ".join(sorted(missing))
-        raise InstanceError(f"the database {names} was made meanwhile, and the version that follows lacks it")
+        raise InstanceError(f"database {names} was created during the upgrade and is not replicated")
 
 
 def check(conninfo: str) -> None:
-    """Raises InstanceError when a change could not be applied."""
+    """Raise InstanceError if a change could not be applied."""
     with connected(conninfo, "postgres") as server:
         row = server.execute(DISABLED).fetchone()
     if row is None or row[0]:
@@ -117,7 +119,7 @@ def check(conninfo: str) -> None:
 
 
 def end(conninfo: str) -> None:
-    """Drop the subscriptions. Their slots are left where they are."""
+    """Drop the subscriptions, but not their slots."""
     for database in publisher.databases(conninfo):
         with connected(conninfo, database) as server:
             for statement in END:
@@ -125,7 +127,7 @@ def end(conninfo: str) -> None:
 
 
 def take_sequences(conninfo: str, source: str) -> None:
-    """Set each sequence to the value that it has at the server that ``source`` names."""
+    """Copy the value of each sequence from the server at ``source``."""
     for database in publisher.databases(conninfo):
         values = publisher.sequences(source, database)
         with connected(conninfo, database) as server:

@@ -1,7 +1,7 @@
-"""When the supervisor starts the program for base backups.
+"""Decides when the supervisor starts the base backup program.
 
-That program says itself, in a file, when it wants to be started next, so that this part stays small: it is in memory
-for the pod's whole life.
+That program writes the time of its next run to a file. This keeps cron parsing out of the supervisor, which stays in
+memory for the life of the pod.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 VARIABLE = "PGHERD_WAL_ENVIRONMENT"
-"""Names the folder with the variables of the cluster's archive. Not set where nothing is archived."""
+"""Variable that points to the directory with the archive's variables. Unset without an archive."""
 
 WANTED = "archiver/backup-wanted"
 REQUESTED = "archiver/backup-requested"
 
 
 def wake() -> None:
-    """Let the program look soon whether a backup is due: this server has become the primary."""
+    """Schedule a backup check soon, because this server has become the primary."""
     if folder := os.environ.get(VARIABLE):
         _note(Path(folder)).unlink(missing_ok=True)
 
@@ -32,10 +32,10 @@ def _note(folder: Path) -> Path:
 
 
 class BackupTimer:
-    """``data``: the data folder. Beside it the archiver leaves a file when WAL was lost for the archive, and a command
-    leaves one when a user requests a backup.
+    """Starts the backup program on schedule, or when a marker file appears next to the directory ``data``.
 
-    ``begin`` is what a child does first.
+    The archiver creates a marker when the archive has lost WAL, and ``request-backup`` creates one for a user.
+    ``begin`` is the child's ``preexec_fn``.
     """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
@@ -46,16 +46,16 @@ class BackupTimer:
         self._program: subprocess.Popen[bytes] | None = None
 
     def look(self) -> None:
-        """Start the program when it is time. To be called every few seconds."""
+        """Start the program if it is due. Call this every few seconds."""
         if self._folder is None or (self._program is not None and self._program.poll() is None):
             return
         note = _note(self._folder)
         if not self._is_due(note):
             return
         command = [sys.executable, "-m", "pgherd_instance", "base-backup", "--environment", str(self._folder)]
-        # A full disk, or no room for one more process, must not end the supervisor, and PostgreSQL with it.
+        # A full disk or a failed fork must not stop the supervisor, and PostgreSQL with it.
         with contextlib.suppress(OSError):
-            # For the case that it dies before it says when.
+            # The retry time, in case the program dies before it writes its own.
             note.write_text(str(int(time.time()) + 60))
             self._program = subprocess.Popen([*command, "--next", str(note)], preexec_fn=self._begin)
 

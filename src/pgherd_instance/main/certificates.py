@@ -1,7 +1,7 @@
 """Certificates of the server and of Patroni's REST API (spec instance 1.10).
 
-Contents from the environment are written to their files; a key that is already there is left alone (a mounted Secret);
-else a self-signed pair is made with the ``openssl`` program, so that connections are encrypted from the first one on.
+Certificates from the environment are written to files. An existing key, such as a mounted Secret, is kept. Otherwise
+``openssl`` creates a self-signed certificate, so that even the first connection is encrypted.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ VALID_DAYS = 3650
 
 
 def provide(environment: Environment) -> None:
-    """Raises ConfigurationError when a pair has to be made and ``openssl`` is missing or fails."""
+    """Write or create the files. Raises ConfigurationError if ``openssl`` is needed and is missing or fails."""
     tls, real = environment.tls, environment.paths.real
     for path, text in tls.contents.items():
         _write(real(path), text)
@@ -26,8 +26,7 @@ def provide(environment: Environment) -> None:
 
 
 def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
-    """An elliptic curve pair (P-256), valid for ten years; the key has mode 0600 from the moment it exists, and is
-    there only when the certificate is."""
+    """Create a P-256 certificate, valid for ten years. The key always has mode 0600, and appears last."""
     certificate.parent.mkdir(parents=True, exist_ok=True)
     aside = key.with_name(f"{key.name}.new")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
@@ -39,13 +38,13 @@ def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
         raise ConfigurationError("openssl", "is not installed", "install it (apt-get install openssl)") from None
     except subprocess.CalledProcessError as error:
         raise ConfigurationError(
-            "openssl", f"made no certificate: {error.stderr.strip()[-200:]}", "see above"
+            "openssl", f"could not create a certificate: {error.stderr.strip()[-200:]}", "see above"
         ) from None
     aside.replace(key)
 
 
 def files(environment: Environment) -> list[Path]:
-    """Those whose change asks for a reload."""
+    """Return the files whose change requires a reload."""
     tls = environment.tls
     paths = (tls.certificate, tls.key, tls.ca, tls.crl, tls.rest_certificate, tls.rest_key, tls.rest_ca)
     return [environment.paths.real(path) for path in paths if path]

@@ -1,15 +1,15 @@
-"""The major version of the data that a new member will copy.
+"""Finds the major version of the data that a new member will copy.
 
-Invariant: a member without data never starts with other programs than its cluster's data need. ``PGVERSION`` cannot say
-it: it may have been raised, and waits for an upgrade. The store does not know it either. Who knows it are the other
-members: Patroni's REST API tells ``server_version`` of a server that runs.
+Invariant: a member without data starts with the binaries that match the cluster's data. ``PGVERSION`` may already name
+the target of a pending upgrade, and the DCS does not record the version. So the member reads ``server_version`` from
+the REST API of the other members.
 
-* There is no cluster yet (the key ``initialize`` has no system identifier): this member may be the one that makes it,
-  or the one that does is of the same pods. ``PGVERSION`` counts.
-* The cluster has data: its leader is asked, then the others. While nobody answers there is nothing to copy from, so we
-  wait, and the log says for what.
+* If the key ``initialize`` has no system identifier, there is no cluster yet. It will be created from the same pod
+  template, so ``PGVERSION`` applies.
+* Otherwise the leader is asked first, then the others. If none answers, there is nothing to copy, so the member logs
+  this and waits.
 
-Runs in the entry point, in the environment that Patroni will have, and only when the data folder is empty.
+Runs in the entry point, with Patroni's environment, and only if the data directory is empty.
 """
 
 from __future__ import annotations
@@ -33,10 +33,9 @@ TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 
 
 def data_version(configuration: Mapping[str, Any]) -> str | None:
-    """The major version, '' when there is no cluster yet or no store, None when this process was asked to end
-    meanwhile.
+    """Return the major version, '' if there is no cluster or no DCS, or None after a stop signal.
 
-    ``configuration``: Patroni's, as far as it names the store, this member and the REST API.
+    ``configuration`` is the part of Patroni's configuration with the DCS, the member name and the REST API.
     """
     try:
         store = get_dcs({**TIMES, **configuration})
@@ -56,7 +55,7 @@ def data_version(configuration: Mapping[str, Any]) -> str | None:
                 if version := _server_version(request, member):
                     return version
         if not waits:
-            problem = "the store does not answer" if cluster is None else "none of its members runs"
+            problem = "the DCS is unreachable" if cluster is None else "no member is running"
             logger.warning("waiting for the version of the cluster's data, which this member will copy: %s", problem)
         waits = True
         if signals.wait(PAUSE) in signals.STOP:
@@ -64,16 +63,16 @@ def data_version(configuration: Mapping[str, Any]) -> str | None:
 
 
 def _members(cluster: Cluster, own_name: str) -> Iterable[Member]:
-    """The leader first: during an upgrade it is the one to copy."""
+    """Return the other members, leader first: during an upgrade its version is the one to copy."""
     leader = cluster.leader.name if cluster.leader else None
     others = [member for member in cluster.members if member.name != own_name and member.api_url]
     return sorted(others, key=lambda member: member.name != leader)
 
 
 def _server_version(request: PatroniRequest, member: Member) -> str:
-    """'' while its server does not run, or nobody answers."""
+    """Return the member's major version, or '' if it is unreachable or its server is down."""
     try:
         answer = json.loads(request(member, "GET", "patroni", timeout=ANSWER, retries=0).data)
         return str(int(answer["server_version"]) // 10000)
-    except Exception:  # whatever urllib3 and the answer may bring; the next member is asked
+    except Exception:  # after any network or parsing error, try the next member
         return ""

@@ -1,4 +1,4 @@
-"""The main program of the container: environment → files → Patroni."""
+"""The container's main program: reads the environment, writes Patroni's files, and executes the supervisor."""
 
 from __future__ import annotations
 
@@ -26,22 +26,21 @@ logger = logging.getLogger(__name__)
 
 
 def prepare() -> tuple[Environment, Machine]:
-    """Parse the environment, look at the machine. Writes nothing. Raises ConfigurationError."""
+    """Parse the environment and inspect the machine. Writes nothing. Raises ConfigurationError."""
     environment = parse(with_secret_files(os.environ))
     return environment, machine.observe(environment, encoding.candidates(environment))
 
 
 def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | None:
-    """Add the version of the cluster's data where it matters: the data folder is empty, and there are several versions.
+    """Add the cluster's version if the data directory is empty and several versions are installed.
 
-    Returns None when this process was asked to end meanwhile. It becomes Patroni's supervisor afterwards, so it may
-    take Patroni's environment already now.
+    Returns None after a stop signal. Switches to Patroni's environment, which the supervisor would get anyway.
     """
     if observed.data_version or len(observed.installations) < 2:
         return observed
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
-    # Imported when needed: it takes half a second.
+    # Imported on demand: it takes half a second.
     from pgherd_instance.main import cluster_version
 
     version = cluster_version.data_version(membership(environment))
@@ -49,7 +48,7 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | No
 
 
 def show(_: Sequence[str]) -> int:
-    """Print the configuration, passwords left out, and change nothing."""
+    """Print the configuration without passwords, and change nothing."""
     configured = configure(*prepare())
     for role in configured.patroni["postgresql"]["authentication"].values():
         role["password"] = "<redacted>"
@@ -58,11 +57,13 @@ def show(_: Sequence[str]) -> int:
 
 
 def main(_: Sequence[str]) -> int:
-    """Turns into the supervisor; as root in a container, first into the user ``postgres``. Returns only when it was
-    asked to end before."""
+    """Prepare the pod and execute the supervisor. Returns only after a stop signal.
+
+    In a container, root first switches to the user ``postgres``.
+    """
     if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
         user.leave_root(paths)
-    # PostgreSQL's programs want a name, also those that bring the data in order.
+    # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
     volume_lock.hold(parse(os.environ).paths.data)
     environment, observed = prepare()
@@ -75,9 +76,9 @@ def main(_: Sequence[str]) -> int:
 
 
 def settle(environment: Environment) -> bool:
-    """Bring the data in order that an upgrade left, here or on the leader; whether there was something to do.
+    """Resume an interrupted upgrade, or follow the leader's. Return True if there was anything to do.
 
-    Ends this process when it is asked to end meanwhile.
+    Exits the process on a stop signal.
     """
     place = Place.of(environment)
     entry = journal.read(place)
@@ -96,7 +97,7 @@ def settle(environment: Environment) -> bool:
 
 
 def become_supervisor(environment: Environment, configured: Configured) -> NoReturn:
-    """Write all that Patroni needs, and exchange this program for the one above Patroni."""
+    """Write Patroni's files and replace this process with the supervisor."""
     for note in configured.notes:
         logger.warning("%s", note)
     os.umask(0o022)
@@ -109,7 +110,7 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
         layout.write_user_programs(environment, configured.bin_dir)
     certificates.provide(environment)
     if pause.forget(paths.data):
-        logger.warning("the copy of Patroni's configuration beside the data says pause; the store decides on that")
+        logger.warning("removed pause from Patroni's cached configuration; the setting in the DCS applies")
     archive = layout.write_archives(environment, configured.bin_dir)
     file = layout.write_patroni_yml(environment, configured.patroni)
     logger.info("starting Patroni for member %s of cluster %s", environment.name, environment.scope)

@@ -1,13 +1,6 @@
-"""The archiver beside Patroni (``pgarchive.archiver``).
+"""Programs that the supervisor keeps running next to Patroni.
 
-PostgreSQL can archive without it, so nothing waits for it, and when it dies it is started again.
-
-The supervisor's part in an upgrade by logical replication (:mod:`pgherd_instance.logical_upgrade`).
-
-Files in the folder of the upgrades say what is wanted: one that the former version follows the new one, another that a
-program has published the data. That one lives on when its program has died, and then somebody has to clear up: slots
-keep WAL, and Patroni does not look for those that it did not make. This part stays small: it is in memory for the pod's
-whole life.
+This module stays in memory for the life of the pod, so it imports little.
 """
 
 from __future__ import annotations
@@ -24,13 +17,16 @@ from pgherd_instance.main.backup_timer import VARIABLE
 from pgherd_instance.upgrade import lock
 
 SOCKET = "PGHERD_ARCHIVER_SOCKET"
-"""Names the socket on which the archiver answers. Not set where nothing is archived."""
+"""Variable with the archiver's socket. Unset without an archive."""
 PAUSE = 30.0
-"""Seconds from one start to the next, should it die again and again."""
+"""Minimum number of seconds between two starts of the archiver."""
 
 
 class Archiver:
-    """``data``: the data folder; ``begin``: what a child does first."""
+    """Runs ``pgarchive.archiver`` and restarts it if it dies. PostgreSQL can archive without it, so nothing waits.
+
+    ``data`` is the data directory. ``begin`` is the child's ``preexec_fn``.
+    """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         self._data, self._begin = data, begin
@@ -39,14 +35,14 @@ class Archiver:
         self._started = -PAUSE
 
     def look(self) -> None:
-        """Start it when it does not run. To be called every few seconds."""
+        """Start the archiver unless it is running. Call this every few seconds."""
         if not (self._socket and self._environment) or time.monotonic() < self._started + PAUSE:
             return
         if self._process is not None and self._process.poll() is None:
             return
         self._started = time.monotonic()
         command = [sys.executable, "-m", "pgarchive", "--environment", self._environment]
-        # No room for one more process must not end the supervisor, and PostgreSQL with it.
+        # A failed fork must not stop the supervisor, and PostgreSQL with it.
         with contextlib.suppress(OSError):
             self._process = subprocess.Popen(
                 [*command, "archiver", str(self._data), self._socket], preexec_fn=self._begin
@@ -54,11 +50,18 @@ class Archiver:
 
 
 EVERY = 5.0
-"""Seconds between two starts of a program that ends at once, because the server is not there yet."""
+"""Minimum number of seconds between two starts of an upgrade program, which exits at once while the server is down."""
 
 
 class UpgradeHelper:
-    """``data``: the data folder; ``begin`` is what a child does first."""
+    """Runs the background programs of a logical upgrade (:mod:`pgherd_instance.logical_upgrade`).
+
+    One marker file in the upgrade directory requests replication to the old version. Another shows that publications
+    exist. If their owner has died, they need a cleanup: slots retain WAL, and Patroni does not watch slots that it did
+    not create.
+
+    ``data`` is the data directory. ``begin`` is the child's ``preexec_fn``.
+    """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         self._folder = data.with_name("upgrade")
@@ -67,20 +70,20 @@ class UpgradeHelper:
         self._started = -EVERY
 
     def look(self) -> None:
-        """Start the program that is wanted, unless one runs. To be called every few seconds."""
+        """Start the required program unless one is running. Call this every few seconds."""
         runs = self._program is not None and self._program.poll() is None
         if runs or time.monotonic() < self._started + EVERY:
             return
         if command := self._wanted():
             self._started = time.monotonic()
-            # No room for one more process must not end the supervisor, and PostgreSQL with it.
+            # A failed fork must not stop the supervisor, and PostgreSQL with it.
             with contextlib.suppress(OSError):
                 self._program = subprocess.Popen(
                     [sys.executable, "-m", "pgherd_instance", command], preexec_fn=self._begin
                 )
 
     def _wanted(self) -> str:
-        """Empty in the usual case, in which neither file is there."""
+        """Return the command to run, or '' in the usual case that there is no marker file."""
         if (self._folder / lock.FOLLOWS).exists():
             return "follow-upgrade"
         published = (self._folder / lock.PUBLISHED).exists()

@@ -1,7 +1,7 @@
-"""Folders, links and programs that the contract promises (spec instance 1.1, 1.2).
+"""Directories, links and scripts of the Spilo contract (spec instance 1.1, 1.2).
 
-In an image ``/scripts`` and ``/usr/bin`` are part of the image (made by the same functions when it is built) and may be
-read-only; below a pod's root they are written at each start.
+In an image, ``/scripts`` and ``/usr/bin`` are written at build time and may be read-only. Below a pod root, they are
+written at each start.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ SCRIPTS: Mapping[str, str] = {
 RESTORE = "restore_command.sh"
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done
 shift; exec "$@\""""
-"""The program of that name: variables from a folder, then a command."""
-# Called by its path or as an argument of python3, as people know it from the reference's image.
+"""A minimal ``envdir``: exports the variables in a directory, then runs a command."""
+# Can be run directly or with python3, as in Spilo.
 UPGRADE = """#!/usr/bin/env python3
 import os, sys
 os.environ.setdefault("PYTHONPATH", {path!r})
@@ -51,7 +51,7 @@ os.execv({python!r}, [{python!r}, "-m", "pgherd_instance", "upgrade", *sys.argv[
 
 
 def make_folders(environment: Environment) -> None:
-    """Idempotent. The folder with the socket is private to the user below a pod's root, where other users may be."""
+    """Create missing directories. Below a pod root, the socket directory is private, because the machine is shared."""
     paths = environment.paths
     for folder in (paths.log, paths.run_dir, paths.certificates, paths.real(f"{paths.run}/tmp")):
         folder.mkdir(parents=True, exist_ok=True)
@@ -68,7 +68,7 @@ def make_socket_folder(environment: Environment) -> None:
         for folder in (sockets.parent, sockets):
             owner = folder.lstat()
             if not stat.S_ISDIR(owner.st_mode) or owner.st_uid != os.getuid():
-                raise ConfigurationError(str(folder), "belongs to somebody else", "remove it")
+                raise ConfigurationError(str(folder), "belongs to another user", "remove it")
             folder.chmod(0o700)
         _replace_by_link(promised, sockets)
     elif paths.root is not None:
@@ -76,7 +76,7 @@ def make_socket_folder(environment: Environment) -> None:
 
 
 def _replace_by_link(promised: Path, sockets: Path) -> None:
-    """The node may have made the promised folder; it is too deep for a socket, so nothing can be in use there."""
+    """Replace ``promised`` with a link. The node may have created it, but its path is too long to hold a socket."""
     promised.parent.mkdir(parents=True, exist_ok=True)
     if promised.is_dir() and not promised.is_symlink():
         shutil.rmtree(promised)
@@ -84,20 +84,20 @@ def _replace_by_link(promised: Path, sockets: Path) -> None:
 
 
 def _make_data_folder(data: Path) -> None:
-    """PostgreSQL starts in a folder of its own user only, so another owner is said here, with the cure."""
+    """Create the data directory. PostgreSQL refuses one that another user owns, so report that here with a fix."""
     data.mkdir(parents=True, exist_ok=True)
     owner, user = data.stat().st_uid, os.getuid()
     if owner != user:
         raise ConfigurationError(
             str(data),
-            f"belongs to user {owner}, and the pod runs as user {user}",
-            f"set spiloRunAsUser to {owner}, or to 0 once: root gives the data to the image's user postgres",
+            f"belongs to user {owner}, but the pod runs as user {user}",
+            f"set spiloRunAsUser to {owner}, or to 0 once so that root changes the owner to postgres",
         )
     data.chmod(0o700)
 
 
 def make_log_files(log: Path, *, hourly: bool) -> None:
-    """The foreign tables of post-init read them, so each must exist."""
+    """Create all CSV log files, because post-init's foreign tables need each of them."""
     days = range(8)
     names = [f"{day}-{hour:02}" for day in days for hour in range(24)] if hourly else [str(day) for day in days]
     for name in names:
@@ -105,7 +105,7 @@ def make_log_files(log: Path, *, hourly: bool) -> None:
 
 
 def write_patroni_yml(environment: Environment, patroni: Mapping[str, object]) -> Path:
-    """Written aside and renamed; mode 0600, it holds passwords. The links let ``patronictl`` find it."""
+    """Write patroni.yml atomically, with mode 0600 because of its passwords. Links let ``patronictl`` find it."""
     file = environment.paths.patroni_yml
     aside = file.with_suffix(".yml.new")
     aside.unlink(missing_ok=True)
@@ -119,10 +119,10 @@ def write_patroni_yml(environment: Environment, patroni: Mapping[str, object]) -
 
 
 def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
-    """The variables of the archives, each in its folder, and the password of a clone's source.
+    """Write each archive's variables to its directory, and the password file for a clone's source.
 
-    Returns what the supervisor has to know: where the folder of the cluster's own archive is, and the archiver's
-    socket unless the archive cannot be used.
+    Returns variables for the supervisor: the directory of the cluster's own archive and, if that archive is usable, the
+    archiver's socket.
     """
     major = Path(bin_dir).parent.name
     for archive in (OWN, CLONE, STANDBY):
@@ -131,7 +131,7 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
             wal_environment.write(wal_environment.folder(environment, archive), found)
     own = wal_environment.variables(environment, OWN, major)
     buckets, place = environment.variables.get(wal_environment.FOLDER), own.get("WALG_FILE_PREFIX", "")
-    # The folder of all archives must be there: it may be a volume that is not mounted.
+    # Never create the root of all archives: it may be an unmounted volume.
     if buckets and place.startswith(buckets) and Path(buckets).is_dir():
         Path(place).mkdir(mode=0o700, parents=True, exist_ok=True)
     if environment.clone_method == "CLONE_WITH_BASEBACKUP":
@@ -140,15 +140,15 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
         return {}
     known = {backup_timer.VARIABLE: str(wal_environment.folder(environment, OWN))}
     if archive_settings.problem(environment, major):
-        # The program for base backups reports it in the status of the cluster.
+        # The base backup program reports the problem in the cluster's status.
         return known
-    # The volume may be a copy, whose WAL another archive has.
+    # The volume may be a copy whose WAL went to another archive.
     shutil.rmtree(environment.paths.data / "pg_wal" / MARKS, ignore_errors=True)
     return {**known, helpers.SOCKET: str(archive_settings.socket(environment))}
 
 
 def _write_clone_pgpass(environment: Environment) -> None:
-    """libpq wants a backslash before a colon and a backslash."""
+    """Write the password file, escaping colons and backslashes for libpq."""
     names = ("CLONE_HOST", "CLONE_PORT", "CLONE_USER", "CLONE_PASSWORD")
     host, port, user, password = (
         environment.variables.get(name, "").replace("\\", "\\\\").replace(":", "\\:") for name in names
@@ -167,13 +167,12 @@ def _link(link: Path, target: Path) -> None:
         link.unlink(missing_ok=True)
         link.symlink_to(target)
     except OSError:
-        # A read-only root file system; the image's own links are there then.
+        # The root file system is read-only. The image already has the links.
         return
 
 
 def write_scripts(folder: Path) -> None:
-    """The programs whose names are part of the contract, and what ``pgextwlist`` runs after it made an extension for
-    somebody who is no superuser (spec instance 1.8)."""
+    """Write the contract's scripts, and the SQL that ``pgextwlist`` runs after CREATE EXTENSION (spec instance 1.8)."""
     for name, command in SCRIPTS.items():
         _program(folder / name, f'exec {shlex.quote(sys.executable)} -m pgherd_instance {command} "$@"')
     _program(folder / RESTORE, f'exec {shlex.quote(sys.executable)} -m pgarchive wal-fetch "$@"')
@@ -185,13 +184,13 @@ def write_scripts(folder: Path) -> None:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Write the contract's programs into a folder; for the build of an image."""
+    """Write the contract's scripts to a directory during an image build."""
     write_scripts(Path(arguments[0] if arguments else "/scripts"))
     return 0
 
 
 def write_user_programs(environment: Environment, bin_dir: str) -> None:
-    """``patronictl`` and PostgreSQL's programs that work without arguments, for a person in the pod."""
+    """Write wrappers so that ``patronictl`` and PostgreSQL's tools need no arguments in the pod."""
     paths = environment.paths
     patronictl = f'exec {shlex.quote(sys.executable)} -c "from patroni.ctl import ctl; ctl()" "$@"'
     settings = {
@@ -219,7 +218,7 @@ def write_user_programs(environment: Environment, bin_dir: str) -> None:
 
 
 def _program(file: Path, command: str, settings: Mapping[str, str] | None = None) -> None:
-    """A shell program that sets what is not set yet. PYTHONPATH is kept because a venv may be given by it."""
+    """Write a shell wrapper with ``settings`` as defaults. It keeps PYTHONPATH, which may point to a venv."""
     defaults = {**(settings or {}), "PYTHONPATH": os.environ.get("PYTHONPATH", "")}
     lines = [f': "${{{name}:={value}}}"; export {name}' for name, value in defaults.items() if value]
     _write(file, "\n".join(["#!/bin/sh", *lines, command, ""]))
@@ -236,6 +235,6 @@ def _write(file: Path, text: str) -> None:
 
 
 def write_pam(environment: Environment) -> None:
-    """The service that ``/etc/pam.d/postgresql`` links to."""
+    """Write the PAM service that ``/etc/pam.d/postgresql`` links to."""
     file = environment.paths.run_dir / "pam.d-postgresql"
     file.write_text(token_login.pam_service(environment.pam_oauth2, environment.variables))

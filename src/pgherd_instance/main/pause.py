@@ -1,9 +1,9 @@
-"""A pause does not outlive the cluster that was paused.
+"""Keeps Patroni's pause from outliving a deleted cluster.
 
-Patroni keeps a copy of its dynamic configuration beside the data and begins with it; whatever the store says replaces
-it. A store that says nothing (the cluster was deleted, its volumes were kept) replaces nothing: members of a cluster
-that was paused would then never start PostgreSQL, and nobody could resume them, because there is no configuration to
-patch. So the copy forgets the pause at each start; a cluster that is paused has it in its store.
+Patroni starts from a cached copy of its dynamic configuration, until the DCS replaces it. If the cluster was deleted
+and its volumes were kept, the DCS is empty. Members of a paused cluster would then never start PostgreSQL, and could
+not be resumed, because there is no configuration to patch. So each start removes the pause from the cache. A cluster
+that is really paused has the setting in its DCS.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ COPY = "patroni.dynamic.json"
 
 
 def forget(data: Path) -> bool:
-    """Take ``pause`` out of the copy; True when it was there. A copy that cannot be read is left to Patroni."""
+    """Remove ``pause`` from the cache and return True if it was set. An unreadable cache is left to Patroni."""
     file = data / COPY
     try:
         copy = json.loads(file.read_text())

@@ -1,7 +1,7 @@
-"""The pod's main program started anew in the same container, with the environment that the pod was given.
+"""Restarts the pod's main program in the same container, with the pod's original environment.
 
-Patroni gets a part of that environment only, and so does the process above it. The whole lies in a file without a name
-that this process alone has open: it holds passwords.
+The supervisor and Patroni get only a part of that environment. The full one contains passwords, so it is kept in an
+anonymous file that only the supervisor has open.
 """
 
 from __future__ import annotations
@@ -14,24 +14,24 @@ from collections.abc import Mapping
 from typing import NoReturn
 
 VARIABLE = "PGHERD_GIVEN_ENVIRONMENT"
-"""Number of the file descriptor."""
+"""Variable with the file descriptor."""
 MOVED = "PGHERD_OTHER_DATA"
-"""Set when the data here were found to be others than those that the store names."""
+"""Set if the local data has a different system identifier than the DCS."""
 OTHER_DATA = 75
 """Exit status of Patroni in that case (:mod:`pgherd_instance.patroni.upgrades`)."""
 ASKED_FOR = 76
-"""What the supervisor makes of Patroni's status when somebody asked for a new start."""
+"""The supervisor's substitute for Patroni's exit status after a requested restart."""
 
 
 def keep(variables: Mapping[str, str]) -> dict[str, str]:
-    """What the supervisor's environment needs beside Patroni's."""
+    """Save the environment, and return the variable with which the supervisor finds it."""
     file = os.memfd_create("pgherd-environment", 0)
     os.write(file, json.dumps(dict(variables)).encode())
     return {VARIABLE: str(file)}
 
 
 def given() -> dict[str, str]:
-    """Take it over; no child inherits it. Empty when nothing was kept."""
+    """Return the saved environment, or an empty one. Child processes do not inherit it."""
     number = os.environ.pop(VARIABLE, "")
     with contextlib.suppress(OSError, ValueError):
         file = int(number)
@@ -42,7 +42,7 @@ def given() -> dict[str, str]:
 
 
 def start(variables: Mapping[str, str], *, other_data: bool) -> NoReturn:
-    """Turn into the main program."""
+    """Replace this process with the main program."""
     moved = {MOVED: "1"} if other_data else {}
     sys.stderr.flush()
     os.execve(sys.executable, [sys.executable, "-m", "pgherd_instance"], {**variables, **moved})

@@ -1,8 +1,8 @@
-"""The reason why PostgreSQL does not start, or why the pod's program ended.
+"""Finds out why PostgreSQL does not start, and passes the reason to Kubernetes.
 
-PostgreSQL writes it to the standard error until its logging collector runs, and to a file on the volume from then on.
-Kubernetes shows it in ``lastState.terminated.message`` if the program leaves it in :func:`termination_log`; the file is
-made by the node, so it exists only in a container.
+PostgreSQL logs to standard error until its logging collector runs, and then to files on the volume. Kubernetes shows
+the content of :func:`termination_log` in ``lastState.terminated.message``. The node creates that file, so it exists
+only in a container.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 LONGEST = 500
-"""Characters of a reason: it is shown in one line of a status."""
+"""Maximum length of a reason, which has to fit in one line of a status."""
 READ_AT_MOST = 1 << 20
 _LINE = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|CONTEXT):\s+(.*)")
 _ENDS_A_START = ("FATAL", "PANIC")
@@ -23,13 +23,13 @@ _PASSWORD = re.compile(r"(?i)(password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)")
 # Columns of csvlog (PostgreSQL's manual, 19.8.4).
 _SEVERITY, _MESSAGE, _DETAIL, _HINT, _BACKEND = 11, 13, 14, 15, 23
 _STARTING = ("startup", "postmaster", "checkpointer", "not initialized")
-"""Types of the processes that the server needs to start. Sessions that are refused meanwhile log FATAL, too."""
+"""Backend types that a start depends on. Sessions that are rejected during startup also log FATAL."""
 
 
 def of_lines(lines: Iterable[str]) -> str:
-    """The reason in what PostgreSQL wrote to its standard error; empty if there is none.
+    """Extract the reason from PostgreSQL's standard error, or return ''.
 
-    A faulty configuration file is reported as ``LOG``, and the ``FATAL`` after it only says that there were errors.
+    Errors in a configuration file are logged as ``LOG``. The ``FATAL`` after them only says that there were errors.
     """
     faults: list[str] = []
     reason: list[str] = []
@@ -48,7 +48,7 @@ def of_lines(lines: Iterable[str]) -> str:
 
 
 def of_rows(rows: Iterable[Sequence[str]]) -> str:
-    """The same from rows of a ``csvlog``."""
+    """Extract the reason from rows of a ``csvlog``."""
     reason = ""
     for row in rows:
         if len(row) > _BACKEND and row[_SEVERITY] in _ENDS_A_START and row[_BACKEND] in _STARTING:
@@ -57,14 +57,14 @@ def of_rows(rows: Iterable[Sequence[str]]) -> str:
 
 
 def shown(sentences: Iterable[str]) -> str:
-    """One line without passwords, and not too long."""
+    """Join the sentences into one line, with passwords masked and the length limited."""
     text = "; ".join(" ".join(sentence.split()) for sentence in sentences if sentence)
     text = _PASSWORD.sub(r"\1***", text)
     return text if len(text) <= LONGEST else f"{text[: LONGEST - 1]}…"
 
 
 def sizes(folder: Path) -> Mapping[Path, int]:
-    """PostgreSQL's log files, to be compared after a start."""
+    """Return the sizes of PostgreSQL's log files, for comparison after a start."""
     found = {}
     with contextlib.suppress(OSError):
         for file in folder.iterdir():
@@ -74,10 +74,10 @@ def sizes(folder: Path) -> Mapping[Path, int]:
 
 
 def of_files(folder: Path, before: Mapping[Path, int]) -> str:
-    """The reason in what was written to the log files since ``before``."""
+    """Extract the reason from the log entries written since ``before``."""
     reason = ""
     for file, size in sizes(folder).items():
-        # A file that got smaller was truncated, as a new day does with that of the week before.
+        # A file that shrank was truncated by log rotation.
         begin = before.get(file, 0) if size >= before.get(file, 0) else 0
         if size == begin:
             continue
@@ -107,14 +107,14 @@ def termination_log() -> Path:
 
 
 def leave(reason: str) -> None:
-    """Replace what the node will report when this container ends; empty removes it."""
+    """Set the container's termination message. An empty reason clears it."""
     with contextlib.suppress(OSError), termination_log().open("r+") as file:
         file.truncate()
         file.write(reason)
 
 
 def left() -> str:
-    """What :func:`leave` wrote last."""
+    """Return the current termination message."""
     try:
         return termination_log().read_text()
     except (OSError, ValueError):

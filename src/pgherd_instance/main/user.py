@@ -1,11 +1,11 @@
-"""The user that the pod runs as, known by name (spec instance 1.1, 1.2, steps 5 and 7).
+"""The operating system user of the pod (spec instance 1.1, 1.2, steps 5 and 7).
 
-PostgreSQL refuses root, and initdb refuses a user id that has no name. Kubernetes may choose any id (OpenShift always
-does), and the image is read-only then. So the image asks a second file for users (``libnss-extrausers``), which is a
-link into the runtime folder, and an unknown id becomes ``postgres`` there.
+PostgreSQL refuses root, and initdb refuses a user ID without a name. Kubernetes may choose any ID (OpenShift always
+does), and the image is then read-only. So the image has a second passwd file (``libnss-extrausers``) that links into
+the runtime directory. An unknown ID is registered there as ``postgres``.
 
-A container that starts as root, as the reference's image does, gives the volume to ``postgres`` and goes on as that
-user, for good: no capability is left, and none can be had again (``setpriv``).
+A container that starts as root, as Spilo does, makes ``postgres`` the owner of the volume. It then switches to that
+user and drops all capabilities permanently (``setpriv``).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import NoReturn
 from pgherd_instance.config.paths import Paths
 from pgherd_instance.errors import ConfigurationError
 
-#: Its name in the image; ``libnss-extrausers`` knows no other.
+# ``libnss-extrausers`` reads only this path.
 USERS = Path("/var/lib/extrausers/passwd")
 NAME = "postgres"
 _CAN_DROP = 8
@@ -28,11 +28,11 @@ _CAN_DROP = 8
 
 
 def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
-    """Raises ConfigurationError for root, and for an unknown id where the second file can't be written."""
+    """Give the current user a name. Raises ConfigurationError for root, or if the passwd file is not writable."""
     uid, gid = os.geteuid(), os.getegid()
     if uid == 0:
         raise ConfigurationError(
-            "the container's user", "is root, as whom PostgreSQL does not run", "set runAsUser (spiloRunAsUser)"
+            "the container's user", "is root, which PostgreSQL does not allow", "set runAsUser (spiloRunAsUser)"
         )
     try:
         pwd.getpwuid(uid)
@@ -48,9 +48,9 @@ def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
 
 
 def leave_root(paths: Paths, *words: str) -> NoReturn:
-    """Give ``postgres`` what it writes, and start this program anew as ``postgres``, with these words after it.
+    """Hand the writable directories to ``postgres``, and re-execute as that user with the arguments ``words``.
 
-    :raises ConfigurationError: there is no such user, or root may not do it here.
+    :raises ConfigurationError: the user does not exist, or root lacks the necessary capabilities.
     """
     try:
         found = pwd.getpwnam(NAME)
@@ -69,14 +69,14 @@ def leave_root(paths: Paths, *words: str) -> NoReturn:
         raise ConfigurationError(
             "the container's user",
             f"is root, and root may not become {NAME} here ({error})",
-            f"set runAsUser to {found.pw_uid} (spiloRunAsUser), or leave root its capabilities",
+            f"set runAsUser to {found.pw_uid} (spiloRunAsUser), or do not drop root's capabilities",
         ) from None
 
 
 def give(tree: Path, uid: int, gid: int) -> int:
-    """Change the owner of all below a folder, where it is another; returns how many there were.
+    """Change the owner of a directory tree, and return the number of changed entries.
 
-    Links are changed, never followed, also not when somebody exchanges a folder meanwhile (sidecars share the volume).
+    Symbolic links are never followed, even if a sidecar replaces a directory with one during the walk.
     """
     changed = 0
     for _, folders, files, fd in os.fwalk(tree, follow_symlinks=False):
@@ -92,9 +92,9 @@ def give(tree: Path, uid: int, gid: int) -> int:
 
 
 def stepping_down(found: pwd.struct_passwd, groups: Sequence[int], *, can_drop: bool) -> list[str]:
-    """The command that becomes ``postgres`` and runs this package's main program.
+    """Return the command that runs the main program as ``postgres``.
 
-    The pod's groups stay, for certificates are readable to ``fsGroup``; root's own does not.
+    It keeps the pod's groups except root's, because certificates are readable through ``fsGroup``.
     """
     kept = sorted({found.pw_gid, *groups} - {0})
     return [

@@ -1,10 +1,10 @@
-"""One pod at a time works on a volume.
+"""Ensures that only one pod at a time uses a volume.
 
-Kubernetes promises one pod of each name only as long as nobody deletes one by force. The new pod may start then while
-the old one still ends, on the same node with the same volume. PostgreSQL does not notice that: the process id in its
-lock file is of another namespace. Two servers on one data folder destroy it.
+After a forced deletion, the new pod may start on the same node and volume while the old one is still stopping.
+PostgreSQL does not notice, because the PID in its lock file belongs to another namespace. Two servers on one data
+directory destroy it.
 
-The lock belongs to the pod's main program, which ends only when no process of the pod is left (``supervise``).
+The pod's main process holds the lock, and exits only after all other processes of the pod (``supervise``).
 """
 
 from __future__ import annotations
@@ -22,23 +22,22 @@ PAUSE = 0.5
 
 
 def hold(data: Path) -> None:
-    """Until this program ends, or turns into another one. Waits for other pods; ends when it is asked to end
-    meanwhile."""
+    """Lock the volume until this process exits or execs. Waits for other pods, and exits on a stop signal."""
     try:
         data.parent.mkdir(parents=True, exist_ok=True)
         file = os.open(data.with_name("in-use"), os.O_RDWR | os.O_CREAT, 0o600)
         if not _is_taken(file):
             return
-        logger.warning("waiting for the end of another pod that still works on this volume")
+        logger.warning("waiting for another pod to release this volume")
         while _is_taken(file):
             if signals.wait(PAUSE) in signals.STOP:
                 raise SystemExit(0)
-    except OSError as error:  # a full volume, or one that knows no locks, keeps nobody from serving
-        logger.warning("whether another pod works on this volume is not known: %s", error)
+    except OSError as error:  # a volume that is full or lacks lock support must not prevent the start
+        logger.warning("cannot check if another pod uses this volume: %s", error)
 
 
 def _is_taken(file: int) -> bool:
-    """Else it is ours now."""
+    """Try to take the lock. Return True if another process holds it."""
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

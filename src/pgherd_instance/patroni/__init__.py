@@ -1,16 +1,20 @@
-"""Patroni as it runs in our pods: the original, in one process with the few changes below.
+"""Runs the original Patroni with these patches:
 
-* ``keepalive``: the supervisor is its watchdog (:mod:`pgherd_instance.main.watchdog`);
-* ``bootstrap``: a bootstrap goes on when the Kubernetes API is away meanwhile;
-* ``renewal``: data that cannot follow the leader any more are copied anew, among them those that ``divergence`` finds;
-* ``replayed_settings``: a replica starts with settings that old WAL wants, so that it can replay it;
-* ``archive_mode``: standbys keep WAL until it is archived;
-* ``quickness``: PostgreSQL and Patroni start without a second of work for nothing;
-* ``access``: from outside the pod, Patroni is steered with a password only;
-* ``full_volume``: a database whose volume is nearly full reads only, and members say how full theirs is;
-* ``archive_tag``: members say how their archive is;
-* ``defaults``: values of this image, which everybody may override.
+* ``access``: changes from outside the pod need a password.
+* ``archive``: standbys keep WAL until it is archived, and members publish their archive status.
+* ``bootstrap``: a bootstrap survives a failure of the pod or the API server.
+* ``defaults``: default parameters of this image.
+* ``failed_start``: members report why PostgreSQL does not start.
+* ``full_volume``: the database is read-only while its volume is nearly full.
+* ``keepalive``: the supervisor is Patroni's watchdog.
+* ``leader_key``: a stopping primary keeps the leader key unless a replica has all commits.
+* ``missed_settings``: settings that change during startup are applied afterwards.
+* ``reinitialize``: a member that cannot follow the leader (``divergence``, ``missing_wal``) is reinitialized.
+* ``replayed_settings``: a replica starts with the limits that old WAL requires.
+* ``startup_time``: Patroni and PostgreSQL start faster.
+* ``termination``: SIGTERM cannot cause a deadlock.
+* ``upgrades``: support for major upgrades.
+* ``wal_summaries``: WAL summaries cannot block a promotion.
 
-Each change replaces methods of Patroni by name. A Patroni that does not have such a name does not start, and the tests
-with real pods show it.
+Each patch replaces Patroni's methods by name. If a name is missing, Patroni does not start and the pod tests fail.
 """

@@ -1,6 +1,6 @@
 """``python -m pgherd_instance.patroni PATRONI_YML``.
 
-Patroni starts PostgreSQL through a new interpreter, which imports this module again. So it imports nothing by itself.
+Patroni starts PostgreSQL through a new interpreter, which imports this module again. So all imports are deferred.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ CHANGES = (
     "termination",
     "wal_summaries",
 )
-"""Modules beside this one, each with a function ``install``."""
+"""Modules of this package that have a function ``install``, in the order of installation."""
 
 
 def main() -> int:
-    """Run Patroni with our changes."""
+    """Run Patroni with our patches."""
     from pgherd_instance.patroni import startup_time
 
     startup_time.install()

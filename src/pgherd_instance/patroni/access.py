@@ -1,8 +1,8 @@
-"""Nobody steers Patroni from outside without its password; questions are free, as before.
+"""Requires a password for changes through Patroni's REST API. Reading needs none.
 
-The password follows from the superuser's, so that the operator knows it (``src/pgherd/patroni/login.py``), and
-patronictl reads it from the configuration in the pod. Whoever is inside the pod could read it, too. So requests from
-there need none: scripts that call ``localhost:8008`` go on.
+The password is derived from the superuser's, so the operator knows it (``src/pgherd/patroni/login.py``). patronictl
+reads it from the configuration file. Any process in the pod could do the same, so requests from inside the pod need no
+password, and scripts that call ``localhost:8008`` keep working.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ PURPOSE = b"Patroni's REST API"
 
 
 def login(superuser_password: str) -> dict[str, str]:
-    """The section ``restapi.authentication`` of Patroni's configuration."""
+    """Return the section ``restapi.authentication`` of Patroni's configuration."""
     digest = hmac.new(superuser_password.encode(), PURPOSE, hashlib.sha256).hexdigest()
     return {"username": USER, "password": digest}
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     from patroni.api import RestApiServer
 
     check = RestApiServer.check_access
@@ -34,5 +34,5 @@ def install() -> None:
 
 
 def _is_from_here(request: Any) -> bool:
-    """Only from inside a pod do both ends of a connection have the same address."""
+    """Return True if both ends have the same address, which is only possible inside the pod."""
     return bool(request.client_address[0] == request.request.getsockname()[0])

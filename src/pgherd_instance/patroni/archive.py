@@ -1,12 +1,11 @@
-"""Members keep WAL until the archive has it, whoever sent it.
+"""Makes standbys keep WAL until it is archived, and adds the tags ``archive`` and ``copying``.
 
-With ``archive_mode = on`` a standby removes WAL without asking, the latest at its promotion. What its primary had not
-archived when it died is then missing for ever, and no restore passes it. ``always`` makes a standby ask, too; the
-archiver leaves the work to the primary (``pgarchive.archiver.standby``). The cluster's configuration goes on saying
-``on``, because members of other images may read it, and ``off`` stays off.
+With ``archive_mode = on``, a standby removes unarchived WAL, at the latest when it is promoted. WAL that a failed
+primary had not archived is then lost, and no restore can cross the gap. With ``always``, a standby also calls the
+archive command; its archiver normally leaves the upload to the primary (``pgarchive.archiver.standby``). The dynamic
+configuration still says ``on``, because members with other images may read it. ``off`` stays off.
 
-Tags by which each member tells of its archive (:mod:`pgherd_instance.archive.archive_status`), and of the data that it
-copies (:mod:`pgherd_instance.data.copy_progress`).
+The tags come from :mod:`pgherd_instance.archive.archive_status` and :mod:`pgherd_instance.data.copy_progress`.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from pgherd_instance.main.backup_timer import VARIABLE
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     _archive_on_standbys()
     _add_tags()
 

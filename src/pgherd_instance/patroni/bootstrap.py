@@ -1,18 +1,16 @@
-"""The first data of a cluster are made in the end, whatever ends or is away meanwhile.
+"""Lets a bootstrap complete even if the pod or the API server fails in between.
 
-**The Kubernetes API is away.** Patroni 4.1 makes a primary step down when it can ask nobody who leads, and takes a new
-database, which has no leader yet, for one: it starts it again as a replica of nobody, and then waits for ever for the
-end of a recovery that has none (``Ha.post_bootstrap``: "waiting for end of recovery after bootstrap"). There is nothing
-to step down for. Nobody else may bootstrap as long as the key ``initialize`` is held, which does not expire, and nobody
-is led to this database until it holds the leader's lock, which wants the API again.
+**The API server is unreachable.** Patroni 4.1 demotes a primary that cannot reach the DCS, even a new database that is
+not the leader yet. It restarts as a replica without an upstream and waits forever (``Ha.post_bootstrap``: "waiting for
+end of recovery after bootstrap"). The demotion is unnecessary. No other member can bootstrap while the key
+``initialize`` exists, and that key does not expire. No client is routed here before this member has the leader lock.
 
-**The pod dies.** The key that does not expire keeps everybody waiting then, the pod itself included when it is back.
-And a folder in which ``initdb`` had not finished is started as if it were a database. So ``initdb`` works beside the
-data folder, and the member takes back a key of its own (:mod:`pgherd_instance.data.new_data`). It never takes that of
-another: two that make the cluster at once would exchange it for an empty one under its first clients.
+**The pod dies.** The key then blocks all members, including the restarted pod, and Patroni would try to start the
+result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, and the member releases its own key
+(:mod:`pgherd_instance.data.new_data`). It never releases another member's key: a second bootstrap would replace a
+cluster that already has clients with an empty one.
 
-Tests start a real Patroni without an API during its bootstrap, and kill it; one that does not need this any more shows
-there.
+Tests cover both cases with a real Patroni, and can show when this patch is no longer needed.
 """
 
 from __future__ import annotations
@@ -32,7 +30,7 @@ from pgherd_instance.main import backup_timer
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     handle, bootstrap, cancel = Ha._handle_dcs_error, Ha.bootstrap, Ha.cancel_initialization
 
     def handle_unless_bootstrapping(self: Any) -> str:
@@ -44,16 +42,16 @@ def install() -> None:
         note = new_data.makes_cluster(Path(self.state_handler.data_dir))
         if note.exists() and not is_made_elsewhere(self):
             if self.cluster.is_unlocked() and self.cluster.initialize == "" and not self.dcs.cancel_initialization():
-                return "the store does not forget yet that this member was making the cluster"
+                return "could not release the initialize key of the interrupted bootstrap yet"
             note.unlink()
-            return "this member ended while it made the cluster, and begins anew"
+            return "the bootstrap was interrupted; starting it again"
         message = bootstrap(self)
         if self.state_handler.bootstrapping:
             note.touch()
         return message
 
     def give_up(self: Any) -> None:
-        # From now on the key may be somebody else's.
+        # From now on the key may belong to another member.
         new_data.makes_cluster(Path(self.state_handler.data_dir)).unlink(missing_ok=True)
         cancel(self)
 
@@ -64,22 +62,21 @@ def install() -> None:
 
 
 def is_made_elsewhere(ha: Any) -> bool:
-    """Whether another member may be making the cluster. Those that wait for its leader say that they are stopped, and
-    a pod that has not started yet says nothing."""
+    """Return True if another member may be bootstrapping. Waiting members report ``stopped``, new pods nothing."""
     others = (member for member in ha.cluster.members if member.name != ha.state_handler.name)
     return any(member.data.get("state") not in (None, "stopped") for member in others)
 
 
 def initdb(self: Any, *options: str, **others: Any) -> bool:
-    """As Patroni's own, which works in the data folder itself."""
+    """Run ``initdb`` as Patroni does, but in the staging directory."""
     data = Path(self.data_dir)
     folder = new_data.unfinished(data)
     new_data.empty(folder)
-    # Its instructions would name the folder that is renamed.
+    # The instructions would name the staging directory.
     command = [self.pgcommand("initdb"), *options, "--no-instructions", str(folder)]
     if subprocess.call(command, **others):
         return False
-    # A program of its own: what opens an archive would stay in Patroni's memory.
+    # A separate process keeps the archive libraries out of Patroni's memory.
     if backup_timer.VARIABLE in os.environ and subprocess.call(
         [sys.executable, "-m", "pgherd_instance", "begin-timeline", str(folder)]
     ):

@@ -1,8 +1,8 @@
-"""Defaults of this image, below whatever the manifest, a person or the store says.
+"""Default parameters of this image. The manifest, the user and the DCS all override them.
 
-A synchronous standby that stands still stops all writes until the primary gives it up, though another one may stream.
-PostgreSQL waits for 60 s; we wait for 20 s. Not less: standbys and the usual readers of logical slots report every 10
-s.
+A hung synchronous standby blocks all writes until the primary disconnects it, even if another one is streaming. We
+lower that timeout from 60 to 20 seconds. Less would be unsafe: standbys and common logical replication clients report
+only every 10 seconds.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ PARAMETERS = {"wal_sender_timeout": "20s"}
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     patroni_defaults = Config.get_default_config
 
     def with_ours(_: type[Config]) -> dict[str, Any]:

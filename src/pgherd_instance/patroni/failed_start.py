@@ -1,13 +1,12 @@
-"""A member whose PostgreSQL does not start reports the reason: in its tag ``start_failed``, and as the last message of
-its container.
+"""Reports why PostgreSQL does not start, in the tag ``start_failed`` and in the container's termination message.
 
-Patroni only reports ``start failed`` or ends with a traceback. The tag reaches the operator as the others do, with the
-member's entry in Patroni's store. A failed bootstrap ends the container, so Kubernetes reports the reason
+Patroni itself only reports ``start failed`` or exits with a traceback. The operator reads the tag from the member's DCS
+entry. A failed bootstrap stops the container, so Kubernetes reports that reason
 (:mod:`pgherd_instance.main.termination_log`).
 
-PostgreSQL's standard error passes through a pipe until its logging collector runs, and a thread copies it to the
-container's log. Without a collector the whole log would pass through it, and a Patroni that stands still would stop the
-database; then there is no pipe.
+Until the logging collector runs, PostgreSQL's standard error goes through a pipe, which a thread copies to the
+container's log. Without a collector there is no pipe: it would carry the whole log, and a hung Patroni would block the
+database.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ _COLLECTOR = re.compile(r"(?m)^\s*logging_collector\s*=?\s*'?(\w+)")
 
 
 class LastStart:
-    """What PostgreSQL wrote since it was started last."""
+    """PostgreSQL's output since its last start."""
 
     def __init__(self) -> None:
         self._lines: deque[str] = deque(maxlen=KEPT_LINES)
@@ -47,12 +46,12 @@ class LastStart:
         self._sizes: Mapping[Path, int] = {}
 
     def begin(self, folder: Path) -> None:
-        """``folder``: where PostgreSQL's log files are."""
+        """Begin a new start, given the directory of PostgreSQL's log files."""
         self._lines = deque(maxlen=KEPT_LINES)
         self._folder, self._sizes = folder, termination_log.sizes(folder)
 
     def listen(self, pipe: Connection) -> None:
-        """Copy what comes, until PostgreSQL and its logging collector have ended."""
+        """Copy the pipe's output until PostgreSQL and its logging collector have exited."""
         self._reader = threading.Thread(target=self._copy, args=(pipe, self._lines), name="stderr", daemon=True)
         self._reader.start()
 
@@ -65,14 +64,14 @@ class LastStart:
         pipe.close()
 
     def reason(self) -> str:
-        """Why it failed; empty if that was not written anywhere."""
+        """Return why the start failed, or '' if no reason was logged."""
         if self._reader is not None:
             self._reader.join(timeout=0.5)
         return termination_log.of_files(self._folder, self._sizes) or termination_log.of_lines(tuple(self._lines))
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     last = LastStart()
     launch, start = postmaster.PostmasterProcess.start, Postgresql.start
     tags, cancel = Ha.get_effective_tags, Ha.cancel_initialization
@@ -114,7 +113,7 @@ def install() -> None:
 
 
 def has_collector(configuration: Path, data: Path) -> bool:
-    """Whether PostgreSQL surely writes its log to files. ``ALTER SYSTEM`` goes before Patroni's own file."""
+    """Return True if the logging collector is certainly on. ``ALTER SYSTEM`` could override Patroni's setting."""
     try:
         overriding = data / "postgresql.auto.conf"
         if overriding.exists() and _COLLECTOR.search(overriding.read_text("utf-8", "replace")):

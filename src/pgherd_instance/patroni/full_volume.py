@@ -1,9 +1,8 @@
-"""A database whose volume is nearly full reads only, until there is room again
-(:mod:`pgherd_instance.data.disk_space`).
+"""Makes the database read-only while its volume is nearly full (:mod:`pgherd_instance.data.disk_space`).
 
-A thread looks each second, because a fast writer fills a small volume between two rounds of Patroni. It only wakes
-Patroni, which then writes the parameter into its configuration of PostgreSQL as it does with any other one. So nothing
-has to be remembered: a Patroni that starts anew looks anew.
+A thread measures every second, because a fast writer can fill a small volume between two of Patroni's cycles. The
+thread only wakes Patroni, which applies the parameter like any other. No state is stored: a restarted Patroni measures
+again.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL AND pid <> pg_
 
 
 class Guard:
-    """``refuses``: what was seen last; ``told``: what PostgreSQL was configured with."""
+    """Watches the volume. ``refuses`` is the desired read-only state, and ``applied`` is the one PostgreSQL has."""
 
     def __init__(self) -> None:
         self.refuses = self.told = False
@@ -42,9 +41,9 @@ class Guard:
         self._thread: threading.Thread | None = None
 
     def watch(self, ha: Any) -> None:
-        """From Patroni's first round on."""
+        """Start the thread in Patroni's first cycle."""
         if self._thread is None:
-            self._thread = threading.Thread(target=self._run, args=(ha,), name="room", daemon=True)
+            self._thread = threading.Thread(target=self._run, args=(ha,), name="disk-space", daemon=True)
             self._thread.start()
 
     def _run(self, ha: Any) -> None:
@@ -53,7 +52,7 @@ class Guard:
             try:
                 self._look(ha, disk_space.measure(folder))
             except OSError as error:
-                logger.warning("the room on %s is not known: %s", folder, error.strerror)
+                logger.warning("cannot measure the free space of %s: %s", folder, error.strerror)
             time.sleep(EVERY)
 
     def _look(self, ha: Any, volume: disk_space.Volume) -> None:
@@ -65,10 +64,10 @@ class Guard:
             ha.wakeup()
 
     def apply(self, ha: Any) -> None:
-        """In Patroni's own thread: have PostgreSQL configured for what was seen, and end who writes on and on.
+        """Apply the read-only state and terminate remaining writers. Runs in Patroni's main thread.
 
-        A cluster that is being made needs its first writes, and Patroni deletes it when one of them fails: it comes to
-        an end first. Raises nothing: a round of Patroni that fails may cost the leadership. The next one tries again.
+        Does nothing during bootstrap, because Patroni deletes a new cluster if one of its first writes fails. Never
+        raises, because a failed cycle can cost the leader lock. The next cycle retries.
         """
         if ha.state_handler.bootstrapping:
             return
@@ -77,16 +76,16 @@ class Guard:
             if self.refuses != told:
                 self.told = self.refuses
                 ha.state_handler.reload_config(ha.patroni.config["postgresql"])
-                verb = "takes no writes any more: its volume is nearly full" if self.told else "takes writes again"
+                verb = "is read-only: its volume is nearly full" if self.told else "accepts writes again"
                 logger.warning("the database %s", verb)
             elif told and self._volume is not None and self._volume.ends_writers and ha.state_handler.is_primary():
                 ha.state_handler.query(END_WRITERS)
         except Exception as error:
             self.told = told
-            logger.warning("the database could not be told what room there is: %s", error)
+            logger.warning("cannot apply the read-only state for the free disk space: %s", error)
 
     def tag(self) -> dict[str, Any]:
-        """Empty until the first look."""
+        """Return the tag, which is empty before the first measurement."""
         if self._volume is None:
             return {}
         full = self._growth.full_at(datetime.now(UTC))
@@ -94,7 +93,7 @@ class Guard:
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     guard = Guard()
     cycle, tags, parameters = Ha.run_cycle, Ha.get_effective_tags, ConfigHandler.get_server_parameters
 

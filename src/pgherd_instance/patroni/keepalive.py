@@ -1,8 +1,8 @@
-"""Patroni's side of the watchdog: tells the supervisor until when the primary may live.
+"""Patroni's side of the watchdog: passes the primary's deadline to the supervisor.
 
-:mod:`pgherd_instance.main.watchdog` has the theory. Patroni calls ``keepalive`` after each successful renewal of the
-leader lock; we note the moment before it was sent. A user who names a watchdog of his own in Patroni's section
-``watchdog`` gets that one, and ``mode: off`` switches ours off too.
+See :mod:`pgherd_instance.main.watchdog` for the design. Patroni calls ``keepalive`` after each successful renewal of
+the leader lock, and the deadline counts from just before that renewal was sent. A device in Patroni's section
+``watchdog`` replaces ours, and ``mode: off`` disables it.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from patroni.watchdog.base import WatchdogBase, WatchdogConfig
 
 from pgherd_instance.main.watchdog import NEVER, VARIABLE, Deadline, now
 
-# Whatever of Patroni takes or renews the right to lead. After each of them Patroni calls ``open`` or ``keepalive``.
+# Methods that acquire or renew leadership. After each of them Patroni calls ``open`` or ``keepalive``.
 RENEWALS = ("acquire_lock", "update_lock", "check_failsafe_topology", "post_bootstrap")
 
 
 class Supervisor(WatchdogBase):  # type: ignore[misc]
-    """A watchdog device of Patroni. ``sent``: the moment before the latest attempt at a renewal."""
+    """A watchdog device for Patroni. ``sent`` is the time just before the latest renewal attempt."""
 
     def __init__(self, deadline: Deadline) -> None:
         self.sent = now()
@@ -55,7 +55,7 @@ class Supervisor(WatchdogBase):  # type: ignore[misc]
         return True
 
     def set_timeout(self, timeout: int) -> None:
-        """``timeout`` in seconds; counts for the last renewal, too, because that one carried the ``ttl`` behind it."""
+        """Set the timeout in seconds. It also applies to the last renewal, which already carried the new ``ttl``."""
         self._timeout = timeout
         self._deadline.set(self._renewed + timeout)
 
@@ -67,7 +67,7 @@ class Supervisor(WatchdogBase):  # type: ignore[misc]
 
 
 def install() -> None:
-    """Before Patroni starts. Without a supervisor above it, Patroni keeps its own watchdogs."""
+    """Patch Patroni before it starts. Without a supervisor, Patroni keeps its own watchdogs."""
     file = os.environ.pop(VARIABLE, "")
     if not file:
         return

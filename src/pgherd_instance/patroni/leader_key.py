@@ -1,13 +1,12 @@
-"""A primary that is stopped in good order gives up the leader key only when a replica has all its commits.
+"""On a clean shutdown, the primary releases the leader key only if a replica has all commits.
 
-Patroni gives it up in any case, and then a replica takes over that may be ``maximum_lag_on_failover`` behind. Yet
-nothing is wrong with the data here, and the pod is usually back within seconds: a replica that did not stream, because
-it was just made or had lost its connection, would cost all commits that it has not received. So the key stays, the pod
-that comes back goes on as the leader, and when it does not come back the others take over after the ``ttl``, as after
-a crash.
+Patroni always releases it, and a replica that is up to ``maximum_lag_on_failover`` behind takes over. If that replica
+was new or disconnected, commits are lost, although the primary's data is intact and its pod usually returns within
+seconds. So the key is kept and the restarted pod remains the leader. If it does not return, another member takes over
+after the ``ttl``, as after a crash.
 
-With synchronous replication only those may lead who have every acknowledged commit, so the key can go at once. That is
-so in a standby cluster, too: its source has everything.
+With synchronous replication, only members that have every acknowledged commit can be promoted, so the key is released
+at once. The same holds for a standby cluster, whose source has all commits.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ logger = logging.getLogger(__name__)
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     shutdown = Ha.shutdown
 
     def keeping_the_key(self: Any) -> None:
@@ -32,7 +31,7 @@ def install() -> None:
             if costs_nothing(self, last_lsn):
                 return bool(release(leader, last_lsn))
             logger.warning(
-                "no replica has received everything: the leader key stays until this member is back, or for its ttl"
+                "no replica has received everything: keeping the leader key for a restart, until the ttl expires"
             )
             return False
 
@@ -43,7 +42,7 @@ def install() -> None:
 
 
 def costs_nothing(ha: Any, last_lsn: int | None) -> bool:
-    """Whether another member may lead without a loss. ``last_lsn``: where the WAL ends; None when that is not known."""
+    """Return True if a failover loses no commit. ``last_lsn`` is the end of the WAL, or None if unknown."""
     if ha.is_synchronous_mode() or ha.is_standby_cluster():
         return True
     alone = all(member.name == ha.state_handler.name for member in ha.cluster.members)

@@ -1,8 +1,8 @@
-"""Settings that change while PostgreSQL starts are taken over once it runs.
+"""Applies settings that changed while PostgreSQL was starting.
 
-Patroni compares new settings with those of a running server. While the server starts there is nothing to compare with,
-so Patroni takes the new ones for settings that are in force already: neither ``postgresql.conf`` gets them, nor does
-the member say that a restart is pending. They are compared again as soon as the server runs.
+Patroni compares new settings with those of the running server. During startup it cannot, and assumes that they are
+already in effect: it neither writes them to ``postgresql.conf`` nor reports a pending restart. This patch repeats the
+comparison once the server is running.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from patroni.postgresql.misc import PostgresqlState
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     reload_config, has_changed = Postgresql.reload_config, Postgresql.check_startup_state_changed
     missed: list[dict[str, Any]] = []
 

@@ -1,10 +1,10 @@
-"""Whether the WAL still exists that a member needs to follow its leader.
+"""Detects that the WAL which a member needs to follow its leader no longer exists.
 
-A member that was away for longer than its slot was kept finds that the WAL after its own was removed. PostgreSQL then
-asks for it every five seconds, for ever. Patroni does not look at it, because the histories agree.
+If a member was down for longer than its slot was kept, the leader may have removed that WAL. PostgreSQL then requests
+it every five seconds, forever. Patroni does not notice, because the histories match.
 
-What a member needs next is the segment in which its own WAL ends. It is missing when the leader has removed it and the
-archive does not have it. An archive that gives nothing at all proves nothing: it has to give the leader's latest one.
+The member needs the segment in which its own WAL ends. It is missing if neither the leader nor the archive has it. To
+rule out an archive outage, the archive must be able to return the leader's latest archived segment.
 """
 
 from __future__ import annotations
@@ -19,13 +19,14 @@ OLDEST = """
 SELECT pg_catalog.min(pg_catalog.right(name, 16)) FROM pg_catalog.pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
 """
 PAGE = struct.Struct("<HHIQ")
-"""The beginning of each page of WAL: magic, flags, timeline, and the position that it holds (`XLogPageHeaderData`)."""
+"""Start of each WAL page: magic, flags, timeline and page address (`XLogPageHeaderData`)."""
 
 
 def missing_wal(wal: Path, control: dict[str, str], leader: Any, is_archived: Callable[[str], bool] | None) -> str:
-    """Name of a segment that is needed and nowhere any more; '' when all is there, or when nobody can tell.
+    """Return the name of the missing segment, or '' if none is missing or this cannot be determined.
 
-    ``control``: what pg_controldata says here; ``leader``: a cursor there; ``is_archived``: None without an archive.
+    ``control`` is the local pg_controldata output and ``leader`` is a cursor. ``is_archived`` is None without an
+    archive.
     """
     segment, page = int(control["Bytes per WAL segment"]), int(control["WAL block size"])
     newest = next(own_segments(wal, segment), None)
@@ -48,10 +49,7 @@ def missing_wal(wal: Path, control: dict[str, str], leader: Any, is_archived: Ca
 
 
 def own_segments(wal: Path, size: int) -> Iterator[Path]:
-    """Those that hold what their name says, the newest first.
-
-    Others were made beforehand out of old ones, and still hold the content of these.
-    """
+    """Yield the segments whose content matches their name, newest first. Recycled segments still have old content."""
     files = [file for file in wal.iterdir() if re.fullmatch("[0-9A-F]{24}", file.name)]
     for file in sorted(files, key=lambda file: (file.name[8:], file.name), reverse=True):
         if _position(file, 0) == number(file.name, size) * size:
@@ -59,18 +57,18 @@ def own_segments(wal: Path, size: int) -> Iterator[Path]:
 
 
 def number(name: str, size: int) -> int:
-    """Of a segment, counted from the beginning of all WAL."""
+    """Return a segment's number, counted from the start of all WAL."""
     return int(name[8:16], 16) * ((1 << 32) // size) + int(name[16:], 16)
 
 
 def following(name: str, size: int) -> str:
-    """The segment after this one, on the same timeline."""
+    """Return the name of the next segment on the same timeline."""
     high, low = divmod(number(name, size) + 1, (1 << 32) // size)
     return f"{name[:8]}{high:08X}{low:08X}"
 
 
 def _position(file: Path, offset: int) -> int:
-    """What a page says that it holds; -1 when there is none."""
+    """Return the address in the header of the page at ``offset``, or -1 if there is no such page."""
     with file.open("rb") as content:
         content.seek(offset)
         head = content.read(PAGE.size)

@@ -1,23 +1,21 @@
-"""A member whose data cannot follow the leader any more is copied anew.
+"""Reinitializes a member that can no longer follow the leader.
 
-That is so when
+The causes are:
 
-* ``pg_rewind`` failed: after a full disk the folder may be half rewound;
-* the data belong to another history (``divergence``);
-* the WAL is gone that leads from them to the leader's (``missing_wal``);
-* they have no control file, without which PostgreSQL does not start.
+* ``pg_rewind`` failed. After a full disk, the data may be half rewound.
+* The data belongs to another history (``divergence``).
+* The WAL needed to catch up is gone (``missing_wal``).
+* The control file is missing, so PostgreSQL cannot start.
 
-Patroni by itself goes on starting such a folder for ever; its own option for it
-(``remove_data_directory_on_rewind_failure``) deletes first and looks for room afterwards.
+Patroni would retry forever. Its option ``remove_data_directory_on_rewind_failure`` deletes the data without checking
+that a new copy fits.
 
-Invariant: data are deleted only when there is a better copy **and** room for it. So each time the leader is asked
-first: it must take writes, hold the leader lock, and its databases must fit into the free space and what the old data
-leave. ``pg_rewind`` would have removed the same rows: those that were written after the leader's history went another
-way.
+Invariant: data is deleted only if there is a better copy **and** disk space for it. The leader must accept writes and
+hold the leader lock, and its databases must fit on the volume once the old data is gone. ``pg_rewind`` would have
+discarded the same rows: those written after the histories diverged.
 
-Until then the member is not started: pages of both histories may be mixed in it. Its tag ``waits_for_copy`` says what
-is missing, in the member's entry of Patroni's ``/cluster`` and in the annotation ``status`` of its pod. Without a
-leader Patroni decides as ever.
+Until then the member is not started, because it may mix pages of both histories. Its tag ``waits_for_copy`` gives the
+reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without a leader, Patroni behaves as usual.
 """
 
 from __future__ import annotations
@@ -43,14 +41,14 @@ from pgherd_instance.patroni.missing_wal import missing_wal
 logger = logging.getLogger(__name__)
 
 OBSTACLE = "waits_for_copy"
-"""The tag that tells others what is missing; also the attribute of ``Ha`` that holds it."""
+"""Name of the tag with the reason for waiting, and of the ``Ha`` attribute that stores it."""
 DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
 WAL = 64 * 1024 * 1024
-"""Bytes that a copy needs beside its databases: WAL that is written meanwhile."""
+"""Extra bytes for the WAL that is written during the copy."""
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     cycle, check = Ha._run_cycle, Rewind._check_timeline_and_lsn
     handle, tags = Ha._handle_rewind_or_reinitialize, Ha.get_effective_tags
 
@@ -81,12 +79,12 @@ def install() -> None:
 
 
 def is_torn(data: Path) -> bool:
-    """Whether a copy ended before its last file, or somebody deleted it: PostgreSQL never starts without."""
+    """Return True if the control file is missing, because a copy was interrupted or the file was deleted."""
     return (data / "PG_VERSION").exists() and not (data / "global/pg_control").exists()
 
 
 def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
-    """FAILED when the histories differ, CHECK (again) when the leader does not answer."""
+    """Return FAILED if the member cannot follow, or CHECK to retry if the leader is unreachable."""
     postgresql = rewind._postgresql
     try:
         with _connected(rewind, leader) as cursor:
@@ -97,17 +95,17 @@ def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
             if not reason and (missing := missing_wal(wal, control, cursor, archive)):
                 logger.error("leader %s has removed the WAL that is needed to follow it: %s", leader.name, missing)
                 return REWIND_STATUS.FAILED
-    except Exception as error:  # as Patroni does at this place: nothing may end its loop
+    except Exception as error:  # as in Patroni: nothing may break its loop
         logger.warning("the history of leader %s could not be compared with ours: %s", leader.name, error)
         return REWIND_STATUS.CHECK
     if not reason:
         return REWIND_STATUS.NOT_NEED
-    logger.error("the data here belong to another history than those of leader %s: %s", leader.name, reason)
+    logger.error("the local data belongs to another history than that of leader %s: %s", leader.name, reason)
     return REWIND_STATUS.FAILED
 
 
 def is_archived(postgresql: Any, command: str, name: str) -> bool:
-    """Whether ``restore_command`` gives this segment. It is put beside the others, under a name that nobody reads."""
+    """Return True if ``restore_command`` can fetch the segment. The download goes to an unused name in ``pg_wal``."""
     file = Path(postgresql.wal_dir) / "pgherd-is-it-archived"
     words = {"%p": shlex.quote(str(file)), "%f": name, "%r": name, "%%": "%"}
     text = re.sub("%[pfr%]", lambda place: words[place[0]], command)
@@ -117,35 +115,35 @@ def is_archived(postgresql: Any, command: str, name: str) -> bool:
 
 
 def renew(ha: Any) -> str | None:
-    """What Patroni logs about this pass; None when this is not ours to decide."""
+    """Reinitialize if that is safe. Return the cycle's log message, or None to leave the decision to Patroni."""
     leader = ha.cluster.leader
     if ha.is_paused() or ha.is_standby_cluster() or not (leader and leader.conn_url) or ha.has_lock(False):
         return None
     obstacle = find_obstacle(ha, leader)
     setattr(ha, OBSTACLE, obstacle)
     if obstacle:
-        return f"these data cannot follow {leader.name} and wait for a new copy: {obstacle}"
-    action = f"these data cannot follow {leader.name}; copying anew"
+        return f"cannot follow {leader.name}; waiting to reinitialize: {obstacle}"
+    action = f"cannot follow {leader.name}; reinitializing"
     return ha._async_executor.try_run_async(action, ha._do_reinitialize, args=(ha.cluster,)) or action
 
 
 def find_obstacle(ha: Any, leader: Any) -> str:
-    """Why the data here may not be exchanged for a copy of the leader's yet; '' when they may."""
+    """Return why the member cannot be reinitialized yet, or ''."""
     try:
         with _connected(ha._rewind, leader) as cursor:
             cursor.execute(DATABASES)
             needed = int(cursor.fetchone()[0]) + WAL
     except Exception as error:  # as above
         logger.warning("leader %s cannot be copied: %s", leader.name, error)
-        return f"{leader.name} does not take writes"
+        return f"{leader.name} does not accept writes"
     available = room(Path(ha.state_handler.data_dir))
     if available >= needed:
         return ""
-    return f"it needs {needed >> 20} MiB, and without the old data {available >> 20} MiB would be free"
+    return f"a new copy needs {needed >> 20} MiB, but only {available >> 20} MiB would be free without the old data"
 
 
 def room(data: Path) -> int:
-    """Bytes that would be free without this folder."""
+    """Return the number of bytes that would be free without this directory."""
     used = 0
     for folder, _, files in os.walk(data):
         for name in files:
@@ -157,5 +155,5 @@ def room(data: Path) -> int:
 
 
 def _connected(rewind: Any, leader: Any) -> Any:
-    """A cursor at the leader, which has to take writes; with the rights that ``pg_rewind`` has."""
+    """Open a cursor on the leader, which must accept writes, with the credentials of ``pg_rewind``."""
     return get_connection_cursor(**rewind._conn_kwargs(leader, rewind._postgresql.config.rewind_credentials))

@@ -1,12 +1,11 @@
-"""A replica that replays WAL of a time with larger settings starts with those.
+"""Starts a replica with the higher limits that old WAL requires.
 
-PostgreSQL ends its recovery at a record that says of the primary ``max_connections`` (or one of four others) was more
-than it is here, although a later record may lower it again. Patroni knows ``pg_controldata``, which has only the last
-value that was replayed. So a member that comes back with old data would fail at each start, for ever, at the same
-record.
+PostgreSQL aborts recovery at a record in which the primary's ``max_connections`` (or one of four similar settings)
+exceeds the local value, even if a later record lowers it again. Patroni only consults ``pg_controldata``, which has the
+last replayed value. So a member that returns with old data would fail at the same record on every start.
 
-What was too small stands in PostgreSQL's log. The next start gets at least that value, and a restart is pending, as
-with Patroni's own corrections. A start after one that went well begins with the configured values again.
+PostgreSQL logs the required value. The next start uses at least that value and reports a pending restart, as with
+Patroni's own adjustments. After a successful start, the configured values apply again.
 """
 
 from __future__ import annotations
@@ -28,13 +27,13 @@ TOO_SMALL = re.compile(rb"(\w+) = \d+ is a lower setting than on the primary ser
 
 
 class LogFolder:
-    """What PostgreSQL has written since the last look."""
+    """Reads PostgreSQL's log files incrementally."""
 
     def __init__(self) -> None:
         self._sizes: dict[Path, int] = {}
 
     def news(self, folder: Path) -> Iterator[bytes]:
-        """The new part of each file; at the first look there is none."""
+        """Yield the text added to each file since the last call. The first call skips existing text."""
         before, self._sizes = self._sizes, {}
         for file in folder.glob("*"):
             try:
@@ -49,7 +48,7 @@ class LogFolder:
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     usual, folder, needed = ConfigHandler.effective_configuration.fget, LogFolder(), dict[str, int]()
 
     def with_replayed_settings(self: Any) -> Any:
@@ -66,7 +65,7 @@ def install() -> None:
 
 
 def _raised(handler: Any, configuration: Any, needed: dict[str, int]) -> Any:
-    """With values that are at least these."""
+    """Return the configuration with each setting raised to at least its value in ``needed``."""
     pending = handler._postgresql.pending_restart_reason
     raised = configuration
     for name, value in needed.items():
@@ -76,6 +75,6 @@ def _raised(handler: Any, configuration: Any, needed: dict[str, int]) -> Any:
                 raised = configuration.copy()
             raised[name] = value
             pending[name] = get_param_diff(value, configured)
-            logger.warning("%s is %d for this start: WAL that has to be replayed wants it", name, value)
+            logger.warning("raising %s to %d for this start, as required by the WAL to replay", name, value)
     handler._postgresql.set_pending_restart_reason(pending)
     return raised

@@ -1,11 +1,11 @@
-"""PostgreSQL and Patroni start without a second of work for nothing.
+"""Saves about a second when Patroni and PostgreSQL start.
 
-Patroni 4.1 reads its table of PostgreSQL's parameters, a YAML file, at each import, with the parser that is written in
-Python. The one in C does the same in a tenth of the time.
+Patroni 4.1 parses its YAML table of PostgreSQL parameters at each import, with the pure Python parser. The C parser
+takes a tenth of the time.
 
-It also starts PostgreSQL through a new interpreter, so that the postmaster is no child of Patroni. To find the one
-function that runs there, that interpreter imports all of Patroni, while the database is down. Ours stands here, in a
-module that imports next to nothing.
+Patroni also starts PostgreSQL through a new interpreter, so that the postmaster is not its child. That interpreter
+imports all of Patroni for one function, while the database is down. Our replacement is in this module, which imports
+almost nothing.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 
 
 def install() -> None:
-    """Before anything of Patroni is imported."""
+    """Patch Patroni. Call this before importing any of its modules."""
     import yaml
 
     if yaml.__with_libyaml__:
@@ -39,16 +39,16 @@ def start_postmaster(
     *,
     complaints: Connection | None = None,
 ) -> None:
-    """In an interpreter of its own, which ends at once: ``answer`` gets the postmaster's process id, or None.
+    """Start the postmaster from a short-lived interpreter, and send its PID, or None, to ``answer``.
 
-    ``complaints`` becomes its standard error.
+    ``complaints`` becomes its standard error. A running Patroni of an older version may call this: keep the signature.
     """
     os.setsid()
     try:
         stderr = None if complaints is None else complaints.fileno()
         postmaster = subprocess.Popen(command, env=environment, stderr=stderr)
-    except Exception:  # whoever waits for the answer waits for ever
-        logger.exception("%s does not start", command[0])
+    except Exception:  # without an answer, Patroni would wait forever
+        logger.exception("cannot start %s", command[0])
         answer.send(None)
     else:
         answer.send(postmaster.pid)

@@ -1,9 +1,8 @@
-"""SIGTERM ends Patroni at any line but those that take or release a lock.
+"""Defers SIGTERM while Patroni acquires or releases a lock.
 
-Patroni's own handler raises SystemExit wherever the main thread is at that moment. Between a lock that was just taken
-and the code that releases it, that leaves the lock taken for ever. When it was the lock of the log's queue, Patroni
-waited for it after PostgreSQL had ended, and the pod lived until its grace period was over, five minutes later. This
-belongs into Patroni (``patroni.daemon``).
+Patroni's handler raises SystemExit wherever the main thread happens to be. Right after an acquisition, this leaves the
+lock held forever. If it is the lock of the log queue, Patroni hangs after PostgreSQL has stopped, until the pod's grace
+period of five minutes ends. The proper place for this fix is ``patroni.daemon``.
 """
 
 from __future__ import annotations
@@ -17,15 +16,15 @@ from types import FrameType
 from typing import Any
 
 TAKE_LOCKS = frozenset({logging.__file__, queue.__file__, threading.__file__})
-"""Modules of Python that take locks step by step."""
+"""Standard modules that acquire locks in several steps."""
 WAITS = frozenset({"wait", "_wait_for_tstate_lock"})
-"""Their functions in which the main thread may stay for long. They release their locks when they are interrupted."""
+"""Functions in those modules that may block for long. They release their locks when interrupted."""
 A_MOMENT = 0.001
-"""Seconds until the signal comes again."""
+"""Seconds by which the signal is deferred."""
 
 
 def install() -> None:
-    """Before the daemon sets its handlers."""
+    """Patch Patroni before it sets its signal handlers."""
     from patroni.daemon import AbstractPatroniDaemon
 
     assert callable(AbstractPatroniDaemon.sigterm_handler)

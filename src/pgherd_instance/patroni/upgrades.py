@@ -1,11 +1,9 @@
-"""A member whose data are not those that the store names says so with its exit status.
+"""Patches that major upgrades need.
 
-Patroni ends for ever then, because it cannot know better. Data that were upgraded have another identifier, and so have
-those that are taken back; the pod's main program exchanges them (:mod:`pgherd_instance.upgrade.follow`).
-
-Patroni leaves the replication slots of an upgrade alone as long as somebody needs them.
-
-When it starts, it drops every slot that neither a member nor its configuration needs.
+* Patroni exits if the local system identifier differs from the one in the DCS. That is normal after an upgrade or a
+  rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.upgrade.follow`).
+* At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
+  are exempt while they are in use.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from pgherd_instance.upgrade import lock
 
 
 def install() -> None:
-    """Before Patroni starts."""
+    """Patch Patroni before it starts."""
     _exit_on_identifier_mismatch()
     _keep_upgrade_slots()
 

@@ -1,11 +1,12 @@
 """A promotion never depends on PostgreSQL's WAL summaries.
 
-Incremental backups need ``summarize_wal``. With it, PostgreSQL 17 and 18 have two faults:
+Incremental backups need ``summarize_wal``. With it, PostgreSQL 17 and 18 have two defects:
 
-* A promoted server takes no writes before its last WAL is summarized. If the summarizer cannot read that WAL, it tries
-  again every ten seconds, and the server waits forever. A reload does not end this wait, because the waiting process
-  does not read its settings. A restart without summaries does: the new timeline exists already, so no row is lost.
-* A summarizer that cannot go on keeps all WAL that it has not read, until the volume is full.
+* A promoted server accepts no writes before its last WAL is summarized. If the summarizer cannot read that WAL, it
+  tries again every ten seconds, and the server waits forever. A reload does not end this wait, because the waiting
+  process does not read its settings. A restart without summaries does: the new timeline exists already, so no row is
+  lost.
+* A summarizer that is stuck keeps all WAL that it has not read, until the volume is full.
 
 So a member whose summarizer fails continues without summaries. Backups are full ones meanwhile. Summaries begin again
 once PostgreSQL has removed the WAL that could not be read.
@@ -49,7 +50,7 @@ SELECT (SELECT wait_event FROM pg_catalog.pg_stat_activity WHERE backend_type = 
        pg_catalog.pg_wal_lsn_diff(CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
                                        ELSE pg_catalog.pg_current_wal_flush_lsn() END, '0/0')::bigint
 """
-"""What summarizer and startup process wait for, and the positions (in bytes) where the WAL on disk begins and ends."""
+"""Wait events of summarizer and startup process, and the positions (in bytes) where the WAL on disk begins and ends."""
 AWAITED = """
 SELECT pg_catalog.pg_wal_lsn_diff(pending_lsn, '0/0')::bigint, summarizer_pid
 FROM pg_catalog.pg_get_wal_summarizer_state()
@@ -61,7 +62,7 @@ WAITING = "WalSummaryReady"
 
 
 class Summaries:
-    """Whether this member's server may summarize its WAL.
+    """Decides if this member's server may summarize its WAL.
 
     ``unreadable``: WAL up to this position (in bytes) may be the cause of a failure; 0 while the summarizer works.
     """
@@ -72,13 +73,13 @@ class Summaries:
         self._ha: Any = None
 
     def observe(self, ha: Any) -> None:
-        """Switch summaries off if they fail, and on again later. Runs after each round of Patroni; raises nothing."""
+        """Switch summaries off if they fail, and on again later. Runs after each Patroni cycle; raises nothing."""
         self._ha = ha
         server = ha.state_handler
         if server.state != PostgresqlState.RUNNING or server.major_version < SINCE or ha._async_executor.busy:
             return
         try:
-            # A repetition would delay the next round, in which Patroni renews the lock.
+            # A retry would delay the next cycle, in which Patroni renews the lock.
             summarizer, startup, begin, end = server.query(STATE, retry=False)[0]
             if startup == WAITING:
                 # The promotion took longer than Patroni watches it.
@@ -86,7 +87,7 @@ class Summaries:
             elif self.unreadable and begin > self.unreadable:
                 self._apply(0)
             elif not self.unreadable:
-                # One failure may be a passing one.
+                # One failure may be transient.
                 self._failures = self._failures + 1 if summarizer == FAILING else 0
                 if self._failures > 1:
                     self._apply(end)
@@ -114,7 +115,7 @@ class Summaries:
         return waited
 
     def finish_promotion(self, server: Any) -> None:
-        """Restart a promoted server without summaries, so that it takes writes."""
+        """Restart a promoted server without summaries, so that it accepts writes."""
         logger.warning("the promoted server waits for a WAL summary that does not come; it restarts without summaries")
         self._apply(server.query(STATE)[0][3])
         # A fast shutdown would wait for the process that waits. No client has written yet.
@@ -125,9 +126,7 @@ class Summaries:
         self._failures, self.unreadable = 0, unreadable
         self._ha.state_handler.reload_config(self._ha.patroni.config["postgresql"])
         if unreadable:
-            logger.warning(
-                "PostgreSQL cannot summarize its WAL; until %s is removed, backups are full ones", unreadable
-            )
+            logger.warning("PostgreSQL cannot summarize its WAL; until %s is removed, all backups are full", unreadable)
         else:
             logger.info("PostgreSQL summarizes its WAL again")
 
@@ -144,7 +143,7 @@ def _awaited(server: Any) -> tuple[int, int | None] | None:
 
 
 def install() -> None:
-    """Change Patroni. Call it before Patroni starts."""
+    """Patch Patroni before it starts."""
     summaries = Summaries()
     run_cycle, parameters = Ha.run_cycle, ConfigHandler.get_server_parameters
     wait_promote: Callable[[Any, int], bool | None] = Postgresql._wait_promote

@@ -1,9 +1,8 @@
-"""Patroni's callback for changes of the role, and for the start of a clone (spec instance 1.21).
+"""Patroni's callback for role changes and for the start of a clone (spec instance 1.21).
 
-With Kubernetes as its store Patroni labels the pods itself (and fills the Endpoints), so the callback has no part in
-routing. It runs the user's own callback and, on a promotion, gives a new primary what a failover lost: statistics
-(``vacuumdb --all --analyze-only`` in the background), the passwords that the pods log in with, and the objects of
-post-init.
+On Kubernetes, Patroni itself labels the pods and fills the Endpoints, so the callback plays no part in routing. It runs
+the user's callback. After a promotion it also refreshes the statistics in the background, the passwords that the pods
+log in with, and the objects of post-init.
 """
 
 from __future__ import annotations
@@ -27,18 +26,18 @@ from pgherd_instance.upgrade.place import Place
 logger = logging.getLogger(__name__)
 
 END_OF_RECOVERY = 3600.0
-"""Seconds. A standby that was behind, or waits for somebody's query, has to replay first. Patroni ends this program
-when the role changes again."""
+"""Seconds to wait for a promotion. A standby that lags or is blocked by a query has to replay WAL first. Patroni stops
+this program if the role changes again."""
 
 
 def on_role_change(arguments: Sequence[str]) -> int:
-    """``HUMAN_ROLE COMMAND... ACTION ROLE SCOPE``; returns the exit status of the program."""
+    """``HUMAN_ROLE COMMAND... ACTION ROLE SCOPE``. Return the exit status."""
     human_role, command, event = arguments[0], list(arguments[1:-3]), list(arguments[-3:])
     action, role, _ = event
     theirs = {name: value for name, value in os.environ.items() if name != "PGOPTIONS"}
     status = subprocess.run([*command, *event], env=theirs).returncode if command and command != ["true"] else 0
     if status:
-        logger.warning("the user's callback ended with status %d", status)
+        logger.warning("the user's callback exited with status %d", status)
     # Patroni before 4.0 says master.
     if action not in {"on_start", "on_role_change"} or role not in {"primary", "master"}:
         return status
@@ -55,7 +54,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
     if upgraded:
         finish.begin()
     else:
-        # In a session of its own: Patroni ends a running callback when a newer event comes, the statistics go on.
+        # A separate session survives when Patroni kills this callback for a newer event.
         subprocess.Popen(
             ["vacuumdb", "--all", "--analyze-only", "--quiet", "--maintenance-db", make_conninfo(**server)],
             stdin=subprocess.DEVNULL,
@@ -67,12 +66,12 @@ def on_role_change(arguments: Sequence[str]) -> int:
     try:
         passwords.keep(conninfo, connection.roles())
     except psycopg.Error as error:
-        logger.error("the passwords of the superuser and of replication were not checked: %s", error)
+        logger.error("cannot check the superuser and replication passwords: %s", error)
     return post_init.main([human_role, conninfo]) or status
 
 
 def _begin(command: Sequence[str]) -> None:
-    """One of our programs, in a session of its own."""
+    """Start one of our commands in a separate session."""
     command = [sys.executable, "-m", "pgherd_instance", *command]
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 

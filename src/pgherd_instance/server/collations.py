@@ -1,13 +1,12 @@
-"""Indexes whose text is sorted otherwise now are found and rebuilt.
+"""Finds and rebuilds indexes after a collation has changed.
 
-An image with another release of its operating system, or of ICU, may compare words in another way. An index that was
-built before is in the wrong order then: it misses rows, and lets duplicates in. PostgreSQL notes the version of each
-collation, and warns; it mends nothing.
+An image with a different C library or ICU version may sort text differently. An existing index is then out of order: it
+misses rows and admits duplicates. PostgreSQL records collation versions and warns, but repairs nothing.
 
-So whenever a member becomes the primary, or starts as it, the versions are compared. Where one differs, each index that
-depends on it is read (``amcheck``), and those in a wrong order are built anew beside the old ones, while clients work.
-Indexes of other kinds than B-tree cannot be checked and are built anew, too. Only when all of a database are in order
-is the new version noted, so that whatever ended too early is done again.
+So the versions are compared whenever a member starts as the primary or is promoted. Indexes that depend on a changed
+collation are checked with ``amcheck`` and, if necessary, rebuilt concurrently. Only B-trees can be checked, so other
+indexes are always rebuilt. The new version is recorded once all indexes of a database are correct, so an interrupted
+run is repeated.
 """
 
 from __future__ import annotations
@@ -25,10 +24,10 @@ from pgherd_instance.server import connection
 logger = logging.getLogger(__name__)
 
 LOCK = 6023498113
-"""Of the advisory lock under which this is done."""
+"""Advisory lock that prevents concurrent runs."""
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 DEFAULT = 100
-"""Oid of the collation that stands for the database's own."""
+"""OID of the database's default collation."""
 DATABASE_DIFFERS = """
 SELECT datcollversion IS DISTINCT FROM pg_catalog.pg_database_collation_actual_version(oid)
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database() AND datcollversion IS NOT NULL
@@ -47,7 +46,7 @@ JOIN pg_catalog.pg_am AS a ON a.oid = c.relam
 WHERE c.relkind = 'i' AND c.relpersistence <> 't' AND i.indisvalid AND i.indcollation::oid[] && %s::oid[]
 ORDER BY c.relpages, 1, 2
 """
-# A function of that name may be anybody's.
+# Use the extension's schema: any user could define a function with the same name.
 AMCHECK = """
 SELECT n.nspname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace AS n ON n.oid = extnamespace
 WHERE extname = 'amcheck'
@@ -56,7 +55,7 @@ Server = psycopg.Connection[tuple[Any, ...]]
 
 
 def main(_: Sequence[str]) -> int:
-    """Returns the exit status of the program: 1 when an index could not be mended."""
+    """Check all databases. Return 1 if an index could not be checked or rebuilt."""
     conninfo, status = make_conninfo(**connection.local()), 0
     with psycopg.connect(conninfo, autocommit=True) as server:
         if server.execute("SELECT pg_catalog.pg_try_advisory_lock(%s)", (LOCK,)).fetchone() != (True,):
@@ -72,7 +71,7 @@ def main(_: Sequence[str]) -> int:
 
 
 def _mend(server: Server, database: str) -> bool:
-    """Whether all indexes of the database are in order."""
+    """Repair one database. Return True if all of its indexes are now in order."""
     of_database = server.info.server_version >= 150000 and server.execute(DATABASE_DIFFERS).fetchone() == (True,)
     rows = server.execute(COLLATIONS).fetchall()
     collations = [(int(oid), sql.Identifier(str(schema), str(name))) for oid, schema, name in rows]
@@ -81,7 +80,7 @@ def _mend(server: Server, database: str) -> bool:
         return True
     found = server.execute(INDEXES, (changed,)).fetchall()
     indexes = [(sql.Identifier(str(schema), str(name)), str(method)) for schema, name, method in found]
-    logger.warning("database %s: text is sorted otherwise now; %d indexes are looked at", database, len(indexes))
+    logger.warning("database %s: a collation has changed; checking %d indexes", database, len(indexes))
     wrong = _out_of_order(server, indexes)
     if [index for index in wrong if not _rebuild(server, index)]:
         return False
@@ -89,12 +88,12 @@ def _mend(server: Server, database: str) -> bool:
         server.execute(sql.SQL("ALTER COLLATION {} REFRESH VERSION").format(collation))
     if of_database:
         server.execute(sql.SQL("ALTER DATABASE {} REFRESH COLLATION VERSION").format(sql.Identifier(database)))
-    logger.warning("database %s: all indexes are in order, %d of them built anew", database, len(wrong))
+    logger.warning("database %s: all indexes are in order, %d of them rebuilt", database, len(wrong))
     return True
 
 
 def _out_of_order(server: Server, indexes: list[tuple[sql.Identifier, str]]) -> list[sql.Identifier]:
-    """Those that have to be built anew."""
+    """Return the indexes that must be rebuilt."""
     found = server.execute(AMCHECK).fetchone()
     if found is None:
         server.execute("CREATE EXTENSION amcheck SCHEMA pg_catalog")
@@ -119,12 +118,12 @@ def _is_in_order(server: Server, check: sql.Composed, index: sql.Identifier) -> 
 
 
 def _rebuild(server: Server, index: sql.Identifier) -> bool:
-    """False, with the reason in the log, when it cannot be built: duplicates have to go first."""
+    """Rebuild the index. On failure, typically caused by duplicates, log the reason and return False."""
     try:
         server.execute(sql.SQL("REINDEX INDEX CONCURRENTLY {}").format(index))
     except psycopg.errors.UndefinedTable:  # dropped meanwhile
         return True
     except psycopg.Error as error:
-        logger.error("%s cannot be built anew: %s", index.as_string(server), str(error).strip())
+        logger.error("%s cannot be rebuilt: %s", index.as_string(server), str(error).strip())
         return False
     return True

@@ -1,4 +1,4 @@
-"""How a helper program reaches the pod's own server as its superuser: as patroni.yml says."""
+"""Connection settings for the pod's own server, read from patroni.yml."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ KINDS = ("superuser", "replication")
 
 
 def patroni() -> Mapping[str, Any]:
-    """The content of patroni.yml."""
-    # A person's command has the pod's environment, which does not name it.
+    """Return the content of patroni.yml."""
+    # A command run with `kubectl exec` has the pod's environment, which lacks the variable.
     usual = f"{os.environ.get('PGHERD_POD_ROOT', '')}{os.environ.get('RW_DIR', '/run')}/postgres.yml"
     content: Mapping[str, Any] = yaml.safe_load(Path(os.environ.get(PATRONI_YML, usual)).read_text())
     return content
@@ -33,34 +33,34 @@ def member_name() -> str:
 
 
 def rest_api() -> str:
-    """Address of this pod's Patroni."""
+    """Return the URL of this pod's Patroni."""
     section = patroni()["restapi"]
     return f"{'https' if section.get('certfile') else 'http'}://{section['connect_address']}"
 
 
 def data() -> Path:
-    """The data directory."""
+    """Return the data directory."""
     return Path(_postgresql()["data_dir"])
 
 
 def programs() -> Path:
-    """PostgreSQL's ``bin``."""
+    """Return PostgreSQL's ``bin`` directory."""
     return Path(_postgresql()["bin_dir"])
 
 
 def major() -> str:
-    """The major version of the pod's PostgreSQL, which the path of its programs has."""
+    """Return the pod's major version, taken from the path of its binaries."""
     return programs().parent.name
 
 
 def roles() -> tuple[Role, ...]:
-    """Superuser and replication role with the passwords that this pod was given."""
+    """Return the superuser and the replication role, with this pod's passwords."""
     authentication = _postgresql()["authentication"]
     return tuple(Role(role["username"], role["password"]) for role in map(authentication.get, KINDS) if role)
 
 
 def local(database: str = "postgres") -> dict[str, str]:
-    """libpq keywords, with the password (it is needed only where a user's pg_hba asks for one locally)."""
+    """Return libpq keywords for the superuser. The password matters only if a user's ``pg_hba`` requires it."""
     postgresql = _postgresql()
     superuser = postgresql["authentication"]["superuser"]
     return {
@@ -73,9 +73,9 @@ def local(database: str = "postgres") -> dict[str, str]:
 
 
 def replication() -> tuple[dict[str, str], ...]:
-    """libpq keywords for a replication connection to the own server: through the socket, then as replicas connect.
+    """Return libpq keywords for a replication connection: first through the socket, then as a replica would connect.
 
-    A user's ``pg_hba`` may have no line for the socket, but without the other one the cluster has no replicas.
+    A user's ``pg_hba`` may not allow the socket, but a cluster with replicas must allow the second way.
     """
     postgresql = _postgresql()
     role = postgresql["authentication"]["replication"]

@@ -1,11 +1,11 @@
-"""The two roles that the pod's own programs log in with, and their passwords, set again on a new primary.
+"""Resets the passwords of the superuser and the replication role on a new primary.
 
-Invariant: after a promotion, superuser and replication role have the passwords that this pod was given. Patroni sees to
-them only when it makes a cluster, and at its end, so one that died then lacks the replication role. Data that outlive
-their Secrets (a kept claim whose cluster was deleted and made anew) have the former passwords: no replica could
-connect, and no operator could log in to mend it. The pod can, because ``pg_hba.conf`` trusts it at its own socket.
+Invariant: after a promotion, both roles have this pod's passwords. Patroni sets them only at the end of the bootstrap,
+so an interrupted bootstrap leaves no replication role. If a cluster is deleted and recreated on kept volumes, its data
+has the old passwords: no replica can connect, and the operator cannot log in to fix that. The pod can, because
+``pg_hba.conf`` trusts its local socket.
 
-A password that fits is left alone, so a promotion with nothing to do writes nothing.
+A matching password is left alone, so a normal promotion writes nothing.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ SETTINGS = (
 
 
 def keep(conninfo: str, roles: Iterable[Role]) -> None:
-    """Raises psycopg.Error. A role that is not there can only be the one for replication, and is made."""
+    """Set passwords that differ. Only the replication role can be missing; it is created. Raises psycopg.Error."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         server.execute(SETTINGS)
         for role in roles:
@@ -44,11 +44,11 @@ def keep(conninfo: str, roles: Iterable[Role]) -> None:
             server.execute(
                 sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(role.name), sql.Literal(verifier))
             )
-            logger.warning("role %s had another password than this pod was given; it has this one now", role.name)
+            logger.warning("reset the password of role %s to the one in this pod's environment", role.name)
 
 
 def fits(stored: str, role: Role) -> bool:
-    """Whether a stored verifier (RFC 5803, or PostgreSQL's md5) is of this password. When in doubt it does not."""
+    """Return True if a stored SCRAM (RFC 5803) or md5 verifier matches the password. If in doubt, return False."""
     if stored.startswith("md5"):
         text = (role.password + role.name).encode()
         return hmac.compare_digest(stored, f"md5{hashlib.md5(text, usedforsecurity=False).hexdigest()}")

@@ -1,6 +1,6 @@
-"""``postgres-log LINES``: the end of PostgreSQL's own log, which its logging collector writes to the volume.
+"""``postgres-log LINES``: print the end of the log files that PostgreSQL writes to the volume.
 
-The container's log has only what PostgreSQL writes before the collector runs. No server has to run for this.
+The container's log has only the messages from before the logging collector started. This works without a server.
 """
 
 from __future__ import annotations
@@ -16,24 +16,22 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.errors import InstanceError
 
 PIECE = 4 << 20
-"""Bytes from the end of each file, at most."""
+"""Maximum number of bytes read from the end of each file."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Raises InstanceError if there is no log."""
+    """Print the lines. Raises InstanceError if there is no log."""
     wanted = int(arguments[0]) if arguments else 200
     paths = parse(os.environ).paths
     lines = last_lines(paths.real(paths.pglog), wanted)
     if not lines:
-        raise InstanceError(
-            f"{paths.pglog} has no log of PostgreSQL; with logging_collector off, it is in the pod's log"
-        )
+        raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
     sys.stdout.write("".join(f"{line}\n" for line in lines))
     return 0
 
 
 def last_lines(folder: Path, wanted: int) -> Sequence[str]:
-    """Out of the newest files, the oldest line first."""
+    """Return the last lines of the newest files, in chronological order."""
     files = [file for file in folder.glob("*.*") if file.suffix in (".csv", ".log") and file.stat().st_size]
     found: list[str] = []
     for file in sorted(files, key=lambda file: file.stat().st_mtime, reverse=True):

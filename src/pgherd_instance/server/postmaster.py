@@ -1,7 +1,7 @@
-"""The postmaster without Patroni.
+"""Finds and stops the postmaster without Patroni.
 
-Patroni's postmaster is an orphan by design: it lives on when Patroni dies, as a primary whose lease runs out while it
-goes on taking writes. So nobody may leave one behind, and none may be there before Patroni starts.
+By design, the postmaster survives Patroni. A primary would then keep accepting writes while its leader lock expires. So
+no postmaster may remain after Patroni exits, or exist before it starts.
 """
 
 from __future__ import annotations
@@ -13,17 +13,16 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-# The watchdog's safety margin has to hold it (configuration: ``SAFETY_MARGIN``). After SIGQUIT no session goes on;
-# whoever has not ended by then waits for a disk, or stands still.
+# Must fit in the watchdog's ``SAFETY_MARGIN``. No session continues after SIGQUIT, so a process that is still alive
+# after this time is stopped or blocked on I/O.
 IMMEDIATE_SHUTDOWN = 1.5
 FAST_SHUTDOWN = 60.0
 
 
 def find(data: Path) -> int | None:
-    """The process id of the live postmaster of this data folder.
+    """Return the PID of the running postmaster of this data directory.
 
-    ``postmaster.pid`` may be old, copied, or from another process namespace, so the process must have the data folder
-    as its working directory.
+    ``postmaster.pid`` may be stale, copied, or from another PID namespace, so the working directory must also match.
     """
     try:
         pid = int((data / "postmaster.pid").read_text().split("\n", 1)[0])
@@ -33,10 +32,10 @@ def find(data: Path) -> int | None:
 
 
 def end(data: Path, *, gently: bool = False) -> bool:
-    """Stop it; True when there was one.
+    """Stop the postmaster. Return True if it was running.
 
-    Immediate shutdown, then SIGKILL: committed rows are safe, they are in WAL. ``gently`` tries a fast shutdown first,
-    which spares the next start its crash recovery.
+    Uses an immediate shutdown, then SIGKILL. Committed rows are safe in the WAL. ``gently`` first tries a fast
+    shutdown, which avoids crash recovery at the next start.
     """
     pid = find(data)
     if pid is None:
@@ -46,7 +45,7 @@ def end(data: Path, *, gently: bool = False) -> bool:
             _send(number, [pid])
             if _has_ended(pid, data, time.monotonic() + patience):
                 return True
-    # Its sessions go on without it, so they end with it.
+    # Backends would survive the postmaster, so kill them too.
     _send(signal.SIGKILL, [pid, *children(pid)])
     _has_ended(pid, data, time.monotonic() + IMMEDIATE_SHUTDOWN)
     return True
@@ -59,7 +58,7 @@ def _send(number: int, pids: Iterable[int]) -> None:
 
 
 def children(parent: int) -> list[int]:
-    """The process ids of its children."""
+    """Return the PIDs of a process's children."""
     pids = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdecimal():
@@ -79,7 +78,7 @@ def _has_ended(pid: int, data: Path, deadline: float) -> bool:
 
 
 def _alive(pid: int) -> bool:
-    """A zombie that nobody has reaped yet is not alive."""
+    """Return True if the process exists and is not a zombie."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except OSError:

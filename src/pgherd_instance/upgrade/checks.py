@@ -1,4 +1,4 @@
-"""Whether an upgrade may begin: every question is asked while clients work, and nothing has changed afterwards."""
+"""Checks before an upgrade. They run while the database is available and leave it unchanged."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ from pgherd_instance.upgrade.store import Store, is_paused
 MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
 NEW_CATALOGS = 64 * 1024 * 1024
-"""Bytes for an empty cluster with its first WAL, twice: once for the snapshot."""
+"""Bytes for an empty cluster and its first WAL. The snapshot needs the same amount again."""
 PER_DATABASE = 16 * 1024 * 1024
 DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
 
 
 class Refused(InstanceError):
-    """The upgrade does not begin; the message names each obstacle with its cure."""
+    """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
 def check(place: Place, store: Store, wish: Journal, *, only: bool) -> None:
-    """Make the new data folder and ask every question. Raises Refused. ``only``: the present server works on."""
+    """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
     if not place.has(wish.target):
-        raise Refused(f"PostgreSQL {wish.target} is not installed in this pod. Cure: an image that has it")
+        raise Refused(f"PostgreSQL {wish.target} is not installed in this pod. To fix: use an image that has it")
     conninfo = make_conninfo(**connection.local())
     _require_cluster(store, wish, conninfo)
     share = run(place, [place.program(wish.target, "pg_config"), "--sharedir"]).stdout.strip()
@@ -46,7 +46,7 @@ def check(place: Place, store: Store, wish: Journal, *, only: bool) -> None:
     else:
         problems += map(str, slots.find(conninfo, wish.source, store.permanent_slots()))
     problems += lacking_room(place, conninfo, copies=wish.logical)
-    # The new folder is made all the same, so that pg_upgrade's own findings come with ours.
+    # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     make(place, wish.target, conninfo)
     checked = pg_upgrade(place, wish.source, wish.target, check=True)
     if checked.returncode:
@@ -59,18 +59,18 @@ def check(place: Place, store: Store, wish: Journal, *, only: bool) -> None:
 
 def require_leader(store: Store) -> Cluster:
     cluster = store.look()
-    leader = cluster.leader.name if cluster.leader else "nobody"
+    leader = cluster.leader.name if cluster.leader else "none"
     if leader != store.name:
-        raise Refused(f"{leader} leads, not {store.name}")
+        raise Refused(f"{store.name} is not the leader (current leader: {leader})")
     if is_paused(cluster):
-        raise Refused("Patroni is paused. Cure: pgherd resume")
+        raise Refused("Patroni is paused. To fix: pgherd resume")
     return cluster
 
 
 def _require_cluster(store: Store, wish: Journal, conninfo: str) -> None:
     cluster = require_leader(store)
     if len(cluster.members) != wish.members:
-        raise Refused(f"there are {len(cluster.members)} members, and {wish.members} were expected")
+        raise Refused(f"expected {wish.members} members, found {len(cluster.members)}")
     with psycopg.connect(conninfo, autocommit=True) as server:
         lags = server.execute(
             "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
@@ -79,13 +79,13 @@ def _require_cluster(store: Store, wish: Journal, conninfo: str) -> None:
     behind = {str(name): int(str(lag or 0)) for name, lag in lags}
     for member in cluster.members:
         if member.name != store.name and behind.get(member.name, MAX_LAG + 1) > MAX_LAG:
-            raise Refused(f"{member.name} does not follow the primary closely")
+            raise Refused(f"{member.name} is not streaming or lags too far behind")
 
 
 def keeper(place: Place, store: Store) -> tuple[str, str]:
-    """(the replica that keeps the former data beside a whole copy of the new ones, '' when nobody can; why nobody).
+    """Choose the replica that keeps the old data next to a full new copy. Return (name, '') or ('', reason).
 
-    All volumes of a cluster have one size, so what is free here is free there.
+    All volumes of a cluster have the same size, so the local free space stands for the replica's.
     """
     replicas = [str(member.name) for member in store.look().members if member.name != store.name]
     with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
@@ -94,14 +94,14 @@ def keeper(place: Place, store: Store) -> tuple[str, str]:
     if not replicas:
         return "", "there is no replica"
     if tablespaces.are_there(place.data):
-        return "", "a copy beside it would need the same folders of the tablespaces"
+        return "", "a second copy would need the same tablespace directories"
     if not disk_space.measure(place.data.parent).takes(needed):
-        return "", "the volumes have no room for a second copy"
+        return "", "the volumes have no space for a second copy"
     return max(replicas, key=lambda name: (len(name), name)), ""
 
 
 def lacking_room(place: Place, conninfo: str, *, copies: bool) -> list[str]:
-    """Empty when the volume has enough. ``copies``: the data are copied whole beside the present ones."""
+    """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()
         size = server.execute(DATABASES).fetchone() if copies else None
@@ -112,4 +112,4 @@ def lacking_room(place: Place, conninfo: str, *, copies: bool) -> list[str]:
     if volume.free >= needed:
         return []
     free = f"{volume.free >> 20} MiB are free on the volume"
-    return [f"{free}, and {needed >> 20} are needed. Cure: a larger spec.volume.size"]
+    return [f"{free}, but {needed >> 20} are needed. To fix: increase spec.volume.size"]

@@ -1,8 +1,6 @@
-"""After the promotion of an upgraded primary: statistics, extensions, and the former folder goes.
+"""Last step of an upgrade: updates extensions and statistics, and removes the old directory.
 
-Clients work already. A crash repeats all of it, which harms nothing.
-
-The planner's statistics after an upgrade, which clients need for fast queries.
+Runs after the promotion, while clients are already connected. It is safe to repeat after a crash.
 """
 
 from __future__ import annotations
@@ -40,43 +38,43 @@ def is_due(place: Place) -> bool:
 
 
 def begin() -> None:
-    """In a session of its own: Patroni ends a running callback when a newer event comes."""
+    """Start :func:`main` in a separate session, because Patroni kills a running callback for a newer event."""
     subprocess.Popen(
         [sys.executable, "-m", "pgherd_instance", "finish-upgrade"], stdin=subprocess.DEVNULL, start_new_session=True
     )
 
 
 def main(_: Sequence[str]) -> int:
-    """Returns the exit status of the program."""
+    """Finish the upgrade or restore, if one is pending. Return the exit status."""
     patroni = connection.patroni()
     place, entry = Place.configured(patroni), journal.read(Place.configured(patroni))
     if entry is None or entry.phase is not Phase.FINISH:
         return 0
     server = connection.local()
     if entry.moment:
-        # Those that the pods log in with may have been others then.
+        # The restored data may have older passwords than the pods.
         passwords.keep(make_conninfo(**server), connection.roles())
-        _end(place, entry, f"the data of {entry.moment} serve", patroni)
+        _end(place, entry, f"restored to {entry.moment}", patroni)
         return 0
     complaints = _update_extensions(make_conninfo(**server))
-    if not entry.logical:  # else they were made beforehand
+    if not entry.logical:  # a logical upgrade collects them before the switch
         complaints += update_statistics(server, entry.target)
     remove(place.old)
-    since = "again, with all that was written since" if entry.beside else "since the upgrade"
-    message = "; ".join([f"PostgreSQL {entry.target} serves {since}", *complaints])
+    since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
+    message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *complaints])
     _end(place, entry, message, patroni)
     return 0
 
 
 def _end(place: Place, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
-    """The archive of the new data begins with a full backup."""
+    """Report completion, and request the full backup with which the new archive begins."""
     _ask_for_a_backup(place)
     journal.write(place, entry.at(Phase.DONE, message))
     Store(patroni).report(entry.report("done", message))
 
 
 def _update_extensions(conninfo: str) -> list[str]:
-    """What could not be updated; its former version goes on. Some are updated after each promotion, so also now."""
+    """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
     complaints = []
     with psycopg.connect(conninfo, autocommit=True) as server:
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
@@ -95,18 +93,17 @@ def _update_extensions(conninfo: str) -> list[str]:
 
 
 def _ask_for_a_backup(place: Place) -> None:
-    """The schedule of backups looks for this file."""
+    """Create the marker file that the backup timer watches."""
     archiver = place.data.with_name("archiver")
     if archiver.is_dir():
         (archiver / "backup-wanted").touch()
 
 
 def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
-    """Options of ``vacuumdb``, one call after the other. Each stage makes better plans for all tables before the next
-    one begins.
+    """Return the options for each call of ``vacuumdb``. Each stage covers all tables before the next one refines it.
 
-    ``pg_upgrade`` carries statistics over from 18 on. The first stage would replace these by worse ones, so it is only
-    for tables without any.
+    From version 18 on, ``pg_upgrade`` preserves statistics. The first stage would make them worse, so it is limited to
+    tables that have none.
     """
     if int(major) < 18:
         return (("--analyze-in-stages",),)
@@ -114,10 +111,10 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
 
 
 def update_statistics(server: dict[str, str], major: str) -> list[str]:
-    """What went wrong; ``server``: libpq's keywords."""
+    """Analyze all databases and return the errors. ``server`` has libpq keywords."""
     environment, complaints = {**os.environ, "PGPASSWORD": server.pop("password")}, []
     for options in analyze_options(major):
         analyze = ["vacuumdb", "--all", *options, "--quiet", "--maintenance-db", make_conninfo(**server)]
         if status := subprocess.run(analyze, env=environment, stdin=subprocess.DEVNULL).returncode:
-            complaints.append(f"vacuumdb --all {' '.join(options)} ended with {status}; run it again")
+            complaints.append(f"vacuumdb --all {' '.join(options)} exited with status {status}; run it again")
     return complaints

@@ -1,17 +1,17 @@
-"""A member whose data are not those that the store names gets them before PostgreSQL starts.
+"""Brings a member's data in line with the system identifier in the DCS, before PostgreSQL starts.
 
-The cases, the first that fits:
+The first matching case applies:
 
-* This pod keeps whole data with the identifier that the store names: they come back. That is the way back of an
-  upgrade, and the member leads then, because nobody else has them.
-* The leader was upgraded, and the data here stopped where its former server stopped: the new ones are made of links to
-  their files and of the leader's snapshot. Only the chosen keeper does not, because links would spoil what it keeps.
-* The data here are an earlier or later form of the leader's: the member copies the leader anew. The former data are
-  kept when they are the way back, or hold what was written after an upgrade that is taken back, and there is room.
-* The leader's data replaced those here while no server ran: they are kept as a spare, and the member copies the leader.
-* The data are of another cluster: nothing is touched, and the member does not start.
+* This pod has kept complete data with that identifier, and swaps it in. This is a rollback. The member becomes the
+  leader, because no other member has that data.
+* The leader was upgraded, and this member stopped at the same checkpoint. The new data is built from hard links and the
+  leader's snapshot. The keeper does not do this, because writes through the links would corrupt the data that it keeps.
+* The local data is an ancestor or descendant of the leader's, so the member copies the leader. If there is space, it
+  keeps data that a rollback needs, or that contains the writes after a rolled-back upgrade.
+* A restore replaced the data while no server was running. The member keeps its data as a spare and copies the leader.
+* The data belongs to another cluster. It is left untouched, and the member does not start.
 
-As long as nobody leads, nothing is touched either: the data here may be the only ones.
+Without a leader nothing is touched either, because the local data may be the only copy.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ logger = logging.getLogger(__name__)
 
 PIECE = 8 * 1024 * 1024
 WAL = 64 * 1024 * 1024
-"""Bytes that a copy needs beside its databases: WAL that is written meanwhile."""
+"""Extra bytes for the WAL that is written during the copy."""
 READ = "SELECT pg_catalog.pg_read_binary_file(%s, %s, %s, true)"
 ABOUT = """
 SELECT pg_catalog.current_setting('data_directory'), pg_catalog.current_setting('server_version_num')::int / 10000,
@@ -55,7 +55,7 @@ Server = psycopg.Connection[tuple[Any, ...]]
 
 @dataclass(frozen=True)
 class Leader:
-    """``size`` in bytes is that of all databases."""
+    """A connection to the leader. ``size`` is the total of its databases, in bytes."""
 
     server: Server
     data: str
@@ -63,7 +63,7 @@ class Leader:
     size: int
 
     def read(self, name: str, offset: int = 0, length: int = PIECE) -> bytes:
-        """From a file of its data folder, or beside it; empty at the end, and when there is none."""
+        """Read from a file, relative to the leader's data directory. Empty at the end, or if the file is missing."""
         row = self.server.execute(READ, (os.path.join(self.data, name), offset, length), binary=True).fetchone()
         return bytes(row[0]) if row and row[0] else b""
 
@@ -72,9 +72,9 @@ class Leader:
 
 
 def follow(place: Place, store: Store) -> None:
-    """Returns when the data are those that the store names, or there are none, so that Patroni copies the leader.
+    """Return once the local data matches the DCS, or is gone so that Patroni copies the leader.
 
-    :raises ConfigurationError: the data belong to another cluster.
+    :raises ConfigurationError: the data belongs to another cluster.
     """
     waits = False
     while True:
@@ -97,23 +97,25 @@ def follow(place: Place, store: Store) -> None:
                 _join(place, store, own, leader)
             return
         if not waits:
-            logger.warning("the cluster's data have another identifier than those here; waiting for its leader")
-            # When the leader is lost with the new data, a person can name these again.
+            logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
+            # If the leader and the new data are lost, the user can roll back to this data.
             store.tell_former_data(major_of(place.data), own)
         waits = True
         wait()
 
 
 def takes_copy(place: Place, wanted: str, own: str) -> bool:
-    """Whether this replica had the new version beforehand (:mod:`pgherd_instance.logical_upgrade.replica_copies`). A
-    copy that nobody wants goes. While the store names no data, nobody knows which ones count, and both stay."""
+    """Swap in the copy from :mod:`pgherd_instance.logical_upgrade.replica_copies` if it matches, and return True.
+
+    A copy that does not match is removed. While the DCS has no identifier, both directories are kept.
+    """
     note = place.folder / COPY
     if not note.exists() or not wanted.isdigit():
         return False
     copy = place.data.with_name(note.read_text())
     fits = own != wanted and identifier(place, copy) == wanted
     if fits:
-        logger.info("PostgreSQL %s takes over; its data are here already", major_of(copy))
+        logger.info("switching to the local copy of PostgreSQL %s", major_of(copy))
         lineage.write(copy, (*lineage.read(place.data), own, wanted))
         _exchange(place, Journal(Phase.EXCHANGE, major_of(place.data), major_of(copy)), copy, place.old)
     else:
@@ -123,21 +125,21 @@ def takes_copy(place: Place, wanted: str, own: str) -> bool:
 
 
 def tell(place: Place, store: Store) -> None:
-    """Say on the pod which former data it keeps; a new pod of the same volume has to say it again."""
+    """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this."""
     former = min(kept(place), key=is_spare, default=None)
-    # The program that lets them follow begins a moment later.
+    # Replication to the previous version starts shortly after this.
     state = CATCHES_UP if (place.folder / FOLLOWS).exists() else ""
     told = (major_of(former), identifier(place, former), state) if former else ("", "")
     store.tell_former_data(*told, spare=former is not None and is_spare(former))
 
 
 def _come_back(place: Place, store: Store, folder: Path) -> None:
-    """The member will lead: the position of the former leader, which is further, must not keep it from that."""
+    """Swap in the kept data, and clear the DCS state that would keep this member from becoming the leader."""
     present, former = major_of(place.data), major_of(folder)
-    logger.warning("the data of PostgreSQL %s come back", former)
+    logger.warning("switching to the kept data of PostgreSQL %s", former)
     own = identifier(place, place.data)
     lineage.write(folder, (*lineage.read(place.data), *lineage.read(folder), own, identifier(place, folder)))
-    # Both may be of one version, and then the version does not tell them apart.
+    # After a restore, both have the same version, so the name needs the identifier.
     aside = place.kept(own if present == former else present)
     _exchange(place, Journal(Phase.EXCHANGE, present, former), folder, aside)
     store.forget_position()
@@ -146,7 +148,7 @@ def _come_back(place: Place, store: Store, folder: Path) -> None:
 
 
 def _leader(place: Place, cluster: Cluster, wanted: str) -> Leader | None:
-    """None unless it takes writes on the data that the store names."""
+    """Connect to the leader. Return None unless it accepts writes and has the expected system identifier."""
     member = cluster.leader.member if cluster.leader else None
     if member is None or not member.conn_url:
         return None
@@ -170,8 +172,8 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
     if own not in leader.read(lineage.FILE).decode().split():
         raise ConfigurationError(
             str(place.data),
-            "belongs to another cluster, and nothing of it is touched",
-            "delete the volume if nobody needs it",
+            "belongs to another cluster and was left untouched",
+            "delete the volume if it is no longer needed",
         )
     replaced = Replaced.parse(leader.whole(FILE).decode())
     if replaced is not None and replaced.identifier == own and not place.spare(own).exists():
@@ -185,7 +187,7 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
     returns = int(present) > int(leader.major)
     keeps = returns or (fits and description["keeper"] == store.name)
     if keeps and disk_space.measure(place.data.parent).takes(leader.size + WAL):
-        logger.warning("the data of PostgreSQL %s are kept; the leader is copied anew", present)
+        logger.warning("keeping the data of PostgreSQL %s; copying the leader", present)
         for folder in kept(place):
             remove(folder)
         place.data.rename(place.kept(present))
@@ -193,10 +195,10 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
         return
     if fits and not returns and _stopped_at(place, description["checkpoint"]) and _build(place, leader, description):
         _exchange(place, entry, place.new, place.old)
-        logger.info("joined PostgreSQL %s by links to the files of PostgreSQL %s", leader.major, present)
+        logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, present)
         return
-    logger.warning("the data of PostgreSQL %s cannot be used; the leader is copied anew", present)
-    # Its links would hold the room of the former files.
+    logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", present)
+    # Its hard links would keep the old files' space allocated.
     remove(place.new)
     remove(place.old)
     place.data.rename(place.old)
@@ -204,14 +206,14 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
 
 
 def _keep_replaced(place: Place, own: str, leader: Leader) -> None:
-    """The data here may have rows that no other member has, so they are never removed for a copy of the leader."""
+    """Keep the local data as a spare. It may have rows that no other member has, so it is never deleted here."""
     if not disk_space.measure(place.data.parent).takes(leader.size + WAL):
         raise ConfigurationError(
             str(place.data),
-            "was replaced by an earlier moment, and the volume has no room for a copy of that beside it",
-            "a larger spec.volume.size, or pgherd restore NAME --back",
+            "was replaced by a restore, and the volume has no space for the restored data next to it",
+            "increase spec.volume.size, or run pgherd restore NAME --back",
         )
-    logger.warning("the data that were replaced are kept; the leader is copied")
+    logger.warning("keeping the replaced data; copying the leader")
     place.data.rename(place.spare(own))
     journal.sync(place.data.parent)
 
@@ -221,7 +223,7 @@ def _exchange(place: Place, entry: Journal, origin: Path, aside: Path) -> None:
 
 
 def complete_exchange(place: Place, entry: Journal) -> None:
-    """That of a member that follows, begun here or before the pod ended."""
+    """Complete a follower's directory swap, which may have begun before a pod restart."""
     journal.exchange(place, entry)
     if place.old.name in entry.folders:
         remove(place.old)
@@ -229,23 +231,21 @@ def complete_exchange(place: Place, entry: Journal) -> None:
 
 
 def _stopped_at(place: Place, checkpoint: str) -> bool:
-    """Whether all that the former primary wrote is in the files here: the last restart point is its last checkpoint."""
+    """Return True if the last local restartpoint is the old primary's shutdown checkpoint, so no write is missing."""
     state = control(place, place.data)
     at_rest = state.get("Database cluster state") == "shut down in recovery"
     if at_rest and state.get("Latest checkpoint location") == checkpoint:
         return True
-    logger.warning(
-        "the data here stopped at %s, the primary at %s", state.get("Latest checkpoint location"), checkpoint
-    )
+    logger.warning("this replica stopped at %s, the primary at %s", state.get("Latest checkpoint location"), checkpoint)
     return False
 
 
 def _build(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool:
-    """The new data folder; False when a file is missing that the primary had, or room."""
+    """Build the new data directory. Return False if a file is missing or the volume is full."""
     try:
         return _link(place, leader, description)
     except OSError as error:
-        logger.warning("the new data cannot be made of links: %s", error)
+        logger.warning("cannot build the new data from hard links: %s", error)
         return False
 
 
@@ -253,7 +253,7 @@ def _link(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool:
     remove(place.new)
     place.new.mkdir(mode=0o700)
     with tarfile.open(fileobj=_Remote(leader, f"../{place.folder.name}/{snapshot.FILES}"), mode="r|") as archive:
-        # Our own leader wrote it. Python before 3.11.4 knows no filter.
+        # Trusted, because our own leader wrote it. Python before 3.11.4 has no filters.
         archive.extraction_filter = getattr(tarfile, "fully_trusted_filter", None)
         archive.extractall(place.new)
     if not (place.new / CONTROL).exists():
@@ -269,7 +269,7 @@ def _link(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool:
 
 
 def _own(place: Place, links: Sequence[tuple[str, str, int]]) -> Iterator[tuple[str, str]]:
-    """Without what replicas do not have: rows of unlogged tables, and maps that PostgreSQL makes when it needs them."""
+    """Yield the links, except for files that replicas lack: unlogged tables, and maps that are created on demand."""
     for name, origin, size in links:
         base, _, fork = Path(name).name.partition("_")
         unlogged = place.new / Path(name).parent / f"{base.partition('.')[0]}_init"
@@ -280,7 +280,7 @@ def _own(place: Place, links: Sequence[tuple[str, str, int]]) -> Iterator[tuple[
 
 
 class _Remote(RawIOBase):
-    """A file of the leader, read from its beginning to its end."""
+    """A file on the leader, read sequentially."""
 
     def __init__(self, leader: Leader, name: str) -> None:
         self._leader, self._name = leader, name

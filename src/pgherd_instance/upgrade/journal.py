@@ -1,6 +1,6 @@
-"""How far an upgrade is, written down before each phase begins, so that a crash at any moment leads to one decision.
+"""The journal of an upgrade. Each phase is recorded before it begins, so recovery from a crash is unambiguous.
 
-Until :attr:`Phase.LINKED` is written the way leads back to the former version, from then on to the new one.
+Before :attr:`Phase.LINKED` is recorded, recovery returns to the old version. After that, it continues to the new one.
 """
 
 from __future__ import annotations
@@ -17,24 +17,24 @@ from pgherd_instance.upgrade.place import Place, remove
 
 
 class Phase(StrEnum):
-    """In order. The last two are ends."""
+    """The phases in order. The last two are final."""
 
     PAUSE = "pause"
-    """Patroni is told to pause; the former server runs."""
+    """Patroni is being paused. The old server is running."""
     STOP = "stop"
-    """The former server ends, and the pod's main program starts anew."""
+    """The old server stops, and the main program is re-executed."""
     LINK = "link"
-    """``pg_upgrade`` works on both folders."""
+    """``pg_upgrade`` works on both directories."""
     LINKED = "linked"
-    """The new data are whole."""
+    """The new data is complete."""
     EXCHANGE = "exchange"
     """The folders are being renamed."""
     ANNOUNCE = "announce"
-    """The data are in place; the store has to learn their identifier."""
+    """The data is in place. Its identifier has to be written to the DCS."""
     RETURN = "return"
-    """Somebody else may lead on the former data by now: the folders are exchanged back."""
+    """Another member may have become the leader with the old data, so the directories are swapped back."""
     FINISH = "finish"
-    """The new version serves; extensions and statistics follow."""
+    """The new version is running. Extensions and statistics are being updated."""
     DONE = "done"
     FAILED = "failed"
 
@@ -45,9 +45,11 @@ BETWEEN = frozenset(Phase) - {Phase.FINISH, Phase.DONE, Phase.FAILED}
 
 @dataclass(frozen=True)
 class Journal:
-    """``source`` and ``target`` are major versions; ``identifiers`` those of the data before and after;
-    ``checkpoint`` is where the former primary stopped; ``keeper`` is the replica that keeps the former data;
-    ``folders`` are those of an exchange."""
+    """State of an upgrade or in-place restore. The field names are the keys of a JSON file on the volume.
+
+    ``source`` and ``target`` are major versions, and ``identifiers`` their system identifiers. ``checkpoint`` is where
+    the old primary stopped. ``keeper`` is the replica that keeps the old data. ``folders`` are the directories to swap.
+    """
 
     phase: Phase
     source: str
@@ -59,18 +61,19 @@ class Journal:
     message: str = ""
     folders: tuple[str, ...] = ()
     operation: str = ""
-    """Whatever the caller named this upgrade; it comes back in every report."""
+    """The caller's name for this operation, repeated in every report."""
     moment: str = ""
-    """The new data are those of this time, out of the archive (:mod:`past`); empty for an upgrade."""
+    """Target time of a :mod:`restore_in_place`; empty for an upgrade."""
     timeline: int = 0
-    """On which they go on."""
+    """Timeline on which the restored data continues."""
     beside: str = ""
-    """Name of the folder whose data take over; empty when it is the usual one (``Place.new``)."""
+    """Name of the directory that takes over; empty for ``Place.new``."""
     logical: bool = False
-    """The new data have followed the former server (:mod:`pgherd_instance.logical_upgrade`)."""
+    """True for an upgrade by logical replication (:mod:`pgherd_instance.logical_upgrade`)."""
 
     def report(self, phase: str, message: str) -> dict[str, str]:
-        """``phase``: ``check``, ``ready`` (it waits for the word to go on), ``run``, ``done`` or ``failed``."""
+        """Build a report. ``phase``: ``check``, ``ready`` (awaits approval), ``stop``, ``run``, ``done``,
+        ``failed``."""
         known = {"operation": self.operation, "from": self.source, "to": self.target}
         now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         return {**known, "phase": phase, "message": message, "at": now}
@@ -79,11 +82,11 @@ class Journal:
         return replace(self, phase=Phase.LINK, checkpoint=checkpoint)
 
     def exchange(self, origin: Path, aside: Path) -> Journal:
-        """``origin`` becomes the data folder, and the present one ``aside``."""
+        """Return the entry for a swap: the data directory moves to ``aside``, and ``origin`` takes its place."""
         return replace(self, phase=Phase.EXCHANGE, folders=(origin.name, aside.name))
 
     def exchange_back(self, message: str) -> Journal:
-        """The former data return to the data folder, and the new ones to where they were made."""
+        """Return the entry that undoes the swap."""
         return replace(self, phase=Phase.RETURN, folders=self.folders[::-1], message=message)
 
     def at(self, phase: Phase, message: str = "") -> Journal:
@@ -91,7 +94,7 @@ class Journal:
 
 
 def read(place: Place) -> Journal | None:
-    """None when this pod never took part in an upgrade."""
+    """Return the journal, or None if this member never took part in an upgrade."""
     try:
         written = json.loads(_file(place).read_text())
     except OSError:
@@ -101,21 +104,21 @@ def read(place: Place) -> Journal | None:
 
 
 def age(place: Place) -> float:
-    """Seconds since the last phase began."""
+    """Return the seconds since the last phase began."""
     return time.time() - _file(place).stat().st_mtime
 
 
 def write(place: Place, journal: Journal) -> Journal:
-    """Durable when this returns."""
+    """Write the journal durably."""
     durably(_file(place), json.dumps(asdict(journal)))
     return journal
 
 
 def exchange(place: Place, entry: Journal) -> None:
-    """Rename the folders that the journal names. Whatever was done of it before a crash is not done twice."""
+    """Swap the directories in the journal. Safe to repeat after a crash."""
     origin, aside = (place.data.with_name(name) for name in entry.folders)
     if origin.exists():
-        # A pod that starts as root between the two renames makes an empty data folder.
+        # A pod that starts as root between the two renames creates an empty data directory.
         if place.data.exists() and any(place.data.iterdir()):
             remove(aside)
             place.data.rename(aside)
@@ -124,7 +127,7 @@ def exchange(place: Place, entry: Journal) -> None:
 
 
 def durably(file: Path, text: str) -> None:
-    """Written aside, synced and renamed: the file has the former content or the new one."""
+    """Replace the file atomically and durably."""
     file.parent.mkdir(mode=0o700, exist_ok=True)
     aside = file.with_name(f"{file.name}.new")
     with aside.open("w") as stream:
@@ -136,7 +139,7 @@ def durably(file: Path, text: str) -> None:
 
 
 def sync(folder: Path) -> None:
-    """Renames in it are durable when this returns."""
+    """Make renames in this directory durable."""
     descriptor = os.open(folder, os.O_RDONLY)
     try:
         os.fsync(descriptor)

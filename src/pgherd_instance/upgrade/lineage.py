@@ -1,7 +1,7 @@
-"""Which data are earlier or later forms of each other.
+"""The system identifiers that a cluster has had.
 
-The data folder itself names all system identifiers that its cluster ever had, so every copy of it knows them, too. A
-member may give up its own data for the leader's only when they are of one line.
+The list is in the data directory, so every copy has it. A member may discard its data for the leader's only if its own
+identifier is in the leader's list.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ FILE = "pgherd.identifiers"
 
 
 def read(data: Path) -> tuple[str, ...]:
-    """Oldest first; empty for data that were never upgraded."""
+    """Return the identifiers, oldest first; empty if the data was never upgraded."""
     try:
         return tuple((data / FILE).read_text().split())
     except OSError:

@@ -1,4 +1,4 @@
-"""One upgrade of a member at a time: whoever prepares one holds a lock for as long as it lives."""
+"""The lock that allows one upgrade per member at a time, and the marker files of the upgrade directory."""
 
 from __future__ import annotations
 
@@ -12,24 +12,23 @@ from pathlib import Path
 from typing import IO
 
 SLOTS = "pgherd_upgrade_"
-"""Replication slots whose names begin so belong to the program that holds the lock, and are of no use after it, unless
-the former version follows the new one."""
+"""Prefix of the lock holder's replication slots. They outlive it only while the old version replicates from the new."""
 FOLLOWS = "follows.json"
-"""The file that says so (:mod:`pgherd_instance.logical_upgrade.rollback`)."""
+"""File that exists during that replication (:mod:`pgherd_instance.logical_upgrade.rollback`)."""
 CATCHES_UP, FOLLOWING = "catches up", "follows"
-"""States of former data that lose nothing. Any other one says why they do."""
+"""States in which a rollback loses nothing; the operator compares them. Any other state explains why it would."""
 COPY = "copy"
-"""This one names the folder in which a replica has the version that will take over."""
+"""File with the name of the directory that holds a replica's copy of the new version."""
 PUBLISHED = "published"
-"""This one is there as long as an upgrade has slots and definitions in the databases."""
+"""File that exists while an upgrade has slots and objects in the databases."""
 
 TRIES = 5
-"""Whoever only asks whether the lock is held has it for a moment."""
+"""Attempts to take the lock, because :func:`is_held` holds it briefly."""
 
 
 @contextlib.contextmanager
 def held(folder: Path) -> Iterator[bool]:
-    """Hold the lock of this folder, which is that of the upgrades; False when another program has it."""
+    """Hold the lock of the upgrade directory. Yields False if another program has it."""
     folder.mkdir(mode=0o700, exist_ok=True)
     with (folder / "lock").open("a") as file:
         is_alone = any(_take(file, fcntl.LOCK_EX) for _ in range(TRIES))
@@ -41,7 +40,7 @@ def held(folder: Path) -> Iterator[bool]:
 
 
 def end_holder(folder: Path) -> None:
-    """Ask the program that holds the lock to give up, which it does in order."""
+    """Ask the lock holder to cancel and clean up."""
     if is_held(folder):
         os.kill(int((folder / "lock").read_text()), signal.SIGTERM)
 
@@ -56,12 +55,12 @@ def _take(file: IO[str], kind: int) -> bool:
 
 
 def needs_slots(folder: Path) -> bool:
-    """Whether slots with such a name are of use."""
+    """Return True if the upgrade's slots are still needed."""
     return (folder / FOLLOWS).exists() or is_held(folder)
 
 
 def is_held(folder: Path) -> bool:
-    """Whether a program that prepares an upgrade lives."""
+    """Return True if a program is preparing an upgrade."""
     try:
         with (folder / "lock").open() as file:
             return not _take(file, fcntl.LOCK_SH)

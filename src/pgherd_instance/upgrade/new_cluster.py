@@ -1,4 +1,4 @@
-"""The empty cluster of the new version, and what it must have in common with the former one."""
+"""Creates the empty cluster of the new version, with the settings that must match the old one."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ LIMITS = (
     "max_wal_senders", "max_worker_processes", "wal_level",
 )  # fmt: skip
 NEVER_PRELOADED = frozenset({"bg_mon"})
-"""They open a port of their own, also in the servers that ``pg_upgrade`` starts."""
+"""Libraries that would open their own port, even in the servers that ``pg_upgrade`` starts."""
 Server = psycopg.Connection[tuple[Any, ...]]
 
 
 def make(place: Place, target: str, conninfo: str) -> None:
-    """Make ``place.new``, which can take the data of the server that ``conninfo`` names.
+    """Create ``place.new``, compatible with the server at ``conninfo``.
 
-    :raises InstanceError: ``initdb`` refuses it.
+    :raises InstanceError: ``initdb`` failed.
     """
     remove(place.new)
     with psycopg.connect(conninfo, autocommit=True) as server:
@@ -43,13 +43,13 @@ def make(place: Place, target: str, conninfo: str) -> None:
     dynamic = place.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, place.new)
-    # Here it costs no client anything. pg_upgrade never lowers the timeline.
+    # Doing this now adds no downtime. pg_upgrade never lowers the timeline.
     if timeline := timelines.unused(target):
         timelines.begin(place, place.new, target, timeline)
 
 
 def initdb_options(server: Server, target: int) -> list[str]:
-    """``server``: the former one, as its superuser; ``target``: the new major version."""
+    """Return the options for major version ``target``. ``server`` is a superuser connection to the old server."""
     template: dict[str, Any] = _one(server, TEMPLATE)
     segment = int(_one(server, "SELECT setting FROM pg_catalog.pg_settings WHERE name = 'wal_segment_size'"))
     options = [
@@ -74,14 +74,14 @@ def initdb_options(server: Server, target: int) -> list[str]:
 
 
 def settings(server: Server, place: Place, target: str) -> str:
-    """Lines for postgresql.conf; Patroni adds its own when it starts the server."""
+    """Return lines for postgresql.conf; Patroni adds its own when it starts the server."""
     lines = [f"{name} = '{_one(server, f'SHOW {name}')}'" for name in LIMITS]
     libraries = loadable(place, target, _one(server, "SHOW shared_preload_libraries"))
     return "\n".join(["", *lines, f"shared_preload_libraries = '{libraries}'", ""])
 
 
 def loadable(place: Place, major: str, libraries: str) -> str:
-    """Those of ``shared_preload_libraries`` that a server of this version has, and that harm nobody beside it."""
+    """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
     folders = [place.installed / major / "lib", place.installed / major / "lib/postgresql"]
     wanted = [name.strip() for name in libraries.split(",") if name.strip()]
     return ",".join(
@@ -92,7 +92,7 @@ def loadable(place: Place, major: str, libraries: str) -> str:
 
 
 def altered(place: Place, target: str) -> Iterator[str]:
-    """Lines of postgresql.auto.conf (``ALTER SYSTEM``) that the new version understands."""
+    """Yield the lines of postgresql.auto.conf (``ALTER SYSTEM``) that the new version understands."""
     file = place.data / "postgresql.auto.conf"
     for line in file.read_text().splitlines() if file.exists() else ():
         setting = re.fullmatch(r"([\w.]+) = '(.*)'", line)

@@ -1,7 +1,6 @@
-"""What keeps data from being upgraded, each with the statement that mends it.
+"""Finds obstacles to an upgrade, each with a fix.
 
-Only questions that a living server answers, so that a check touches nothing. What ``pg_upgrade --check`` finds beyond
-them is passed on in its own words (:mod:`prepare`).
+These checks only query the running server. :mod:`checks` adds the findings of ``pg_upgrade --check`` verbatim.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from psycopg.conninfo import make_conninfo
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 PREPARED = "SELECT gid, database FROM pg_catalog.pg_prepared_xacts ORDER BY prepared"
 EXTENSIONS = "SELECT extname FROM pg_catalog.pg_extension ORDER BY extname"
-# Types whose numbers change with the catalogues. regclass, regrole and regtype are carried over.
+# These types store OIDs that change in an upgrade. regclass, regrole and regtype are preserved.
 REG_COLUMNS = """
 SELECT n.nspname, c.relname, a.attname, t.typname
 FROM pg_catalog.pg_attribute a
@@ -34,23 +33,23 @@ ORDER BY 1, 2, 3
 
 @dataclass(frozen=True)
 class Obstacle:
-    """``cure`` is one statement for psql, in the database that it names, or a sentence where SQL does not help."""
+    """A problem and its fix: an SQL statement with its database, or an instruction if SQL cannot help."""
 
     problem: str
-    cure: str
+    fix: str
 
     def __str__(self) -> str:
-        return f"{self.problem}. Cure: {self.cure}"
+        return f"{self.problem}. To fix: {self.fix}"
 
 
 def find(conninfo: str, target: str, extension_folder: Path) -> Iterator[Obstacle]:
-    """``extension_folder``: where the new version's extensions are described. Raises psycopg.Error."""
+    """Yield the obstacles, given the directory with the new version's extension files. Raises psycopg.Error."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         for gid, database in server.execute(PREPARED).fetchall():
-            cure = sql.SQL("ROLLBACK PREPARED {}").format(sql.Literal(gid)).as_string(server)
+            fix = sql.SQL("ROLLBACK PREPARED {}").format(sql.Literal(gid)).as_string(server)
             yield Obstacle(
                 f"the prepared transaction {gid} of database {database} is open",
-                f"{in_database(database, cure)}, or COMMIT PREPARED",
+                f"{in_database(database, fix)}, or COMMIT PREPARED",
             )
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
     for database in databases:
@@ -66,18 +65,18 @@ def _of_database(
             drop = sql.SQL("DROP EXTENSION {}").format(sql.Identifier(str(name))).as_string(server)
             yield Obstacle(
                 f"the extension {name} of database {database} is not installed for PostgreSQL {target}",
-                f"{in_database(database, drop)}, or an image that has it",
+                f"{in_database(database, drop)}, or use an image that has it",
             )
     for schema, table, column, kind in server.execute(REG_COLUMNS).fetchall():
         change = sql.SQL("ALTER TABLE {} ALTER COLUMN {} TYPE text").format(
             sql.Identifier(str(schema), str(table)), sql.Identifier(str(column))
         )
         yield Obstacle(
-            f"the column {schema}.{table}.{column} of database {database} has the type {kind}, whose values change",
+            f"the column {schema}.{table}.{column} of database {database} has the non-upgradable type {kind}",
             in_database(database, change.as_string(server)),
         )
 
 
 def in_database(database: str, statement: str) -> str:
-    """A cure says where it is to be run."""
+    """Prefix a statement with the database in which to run it."""
     return f"in database {database}: {statement}"

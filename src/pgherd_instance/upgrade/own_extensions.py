@@ -1,4 +1,4 @@
-"""Extensions that the pod creates by itself, and that the new version of PostgreSQL lacks.
+"""Drops extensions that the pod created itself and that the new version of PostgreSQL lacks.
 
 Images do not have each extension for each major version. Users never asked for these, so they must not have to drop
 them before an upgrade. An extension stays, and is reported as an obstacle, if other objects depend on it or if it holds
@@ -24,7 +24,7 @@ from pgherd_instance.upgrade.place import Place
 logger = logging.getLogger(__name__)
 
 NOTE = "dropped-extensions"
-"""File in the folder of the upgrades: the present version lacks some of its extensions."""
+"""Marker file in the upgrade directory: extensions were dropped from the current version."""
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 INSTALLED = "SELECT extname FROM pg_catalog.pg_extension WHERE extname = ANY(%s)"
 # Our own function is in the schema of the extension.
@@ -35,10 +35,7 @@ HOLDS_DATA: Mapping[str, sql.SQL] = {"pg_cron": sql.SQL("SELECT 1 FROM cron.job 
 
 
 def drop(conninfo: str, extension_folder: Path) -> bool:
-    """Drop those that ``extension_folder``, which is the new version's, does not describe. True if any was dropped.
-
-    Raises psycopg.Error when the server cannot be asked.
-    """
+    """Drop our extensions that the new version lacks. Return True if any was dropped. Raises psycopg.Error."""
     missing = [name for name in post_init.CREATED_HERE if not (extension_folder / f"{name}.control").exists()]
     with psycopg.connect(conninfo, autocommit=True) as server:
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
@@ -60,14 +57,16 @@ def _drop(server: psycopg.Connection[tuple[object, ...]], name: str) -> bool:
                 server.execute(OURS_ON_TOP[name])
             server.execute(sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)))
     except psycopg.Error as error:
-        logger.info("the extension %s of %s stays: %s", name, server.info.dbname, error.diag.message_primary)
+        logger.info(
+            "cannot drop the extension %s in database %s: %s", name, server.info.dbname, error.diag.message_primary
+        )
         return False
     logger.info("the new version lacks the extension %s; it was dropped in %s", name, server.info.dbname)
     return True
 
 
 def create_again(place: Place) -> None:
-    """The present version serves on, with all its extensions. Without a note there is nothing to do."""
+    """Recreate any dropped extensions, because the current version keeps running."""
     note = place.folder / NOTE
     if not note.exists():
         return

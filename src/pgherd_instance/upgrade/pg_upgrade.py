@@ -1,4 +1,4 @@
-"""The program ``pg_upgrade``, and what it complains about."""
+"""Runs ``pg_upgrade`` and extracts its error messages."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from pathlib import Path
 
 from pgherd_instance.upgrade.place import Place, run
 
-#: For the servers that it starts itself: nothing is archived, and their log is readable.
+# Options for the servers that pg_upgrade starts: no archiving, and a readable log.
 OPTIONS = "-c archive_mode=off -c logging_collector=off -c log_destination=stderr -c ssl=off"
 SHOWN = 20
-"""Lines of each file that it names."""
+"""Number of lines quoted from each file that an error refers to."""
 
 
 def pg_upgrade(place: Place, source: str, target: str, *, check: bool = False) -> subprocess.CompletedProcess[str]:
-    """``check``: beside the living server, without changing anything."""
+    """Run ``pg_upgrade --link``. With ``check``, the old server may be running and nothing changes."""
     folder = place.folder / "work"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(mode=0o700, parents=True)
-    # The path of a socket may have 107 bytes only.
+    # A socket path is limited to 107 bytes.
     with tempfile.TemporaryDirectory(prefix="pgu-") as sockets:
         command = [
             place.program(target, "pg_upgrade"),
@@ -42,7 +42,7 @@ def pg_upgrade(place: Place, source: str, target: str, *, check: bool = False) -
 
 
 def complaint(done: subprocess.CompletedProcess[str]) -> str:
-    """Its own words after the last check that passed, with what the files say that it names."""
+    """Return the output after the last passed check, with the end of each file that it refers to."""
     lines = [line.strip() for line in f"{done.stdout}\n{done.stderr}".splitlines()]
     passed = [number for number, line in enumerate(lines) if re.search(r"\s{2,}ok$", line)]
     kept: list[str] = []

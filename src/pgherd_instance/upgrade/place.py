@@ -1,6 +1,6 @@
-"""The folders of an upgrade, and PostgreSQL's programs of several major versions.
+"""The directories of an upgrade, and the PostgreSQL binaries of each major version.
 
-All folders lie beside the data folder, on the same volume: hard links need it, and the exchange is a rename.
+All directories are siblings of the data directory, because hard links and renames require one file system.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ SPARE = "spare"
 
 @dataclass(frozen=True)
 class Place:
-    """``data`` is the data folder; ``installed`` has one folder for each major version."""
+    """``data`` is the data directory. ``installed`` has one subdirectory per major version."""
 
     data: Path
     installed: Path
@@ -37,7 +37,7 @@ class Place:
 
     @classmethod
     def configured(cls, patroni: Mapping[str, Any]) -> Place:
-        """From the content of patroni.yml."""
+        """Build it from the content of patroni.yml."""
         postgresql = patroni["postgresql"]
         superuser = postgresql["authentication"]["superuser"]
         installed = Path(postgresql["bin_dir"]).parent.parent
@@ -45,25 +45,25 @@ class Place:
 
     @property
     def new(self) -> Path:
-        """What is being made."""
+        """The directory in which the new data is built."""
         return self.data.with_name(f"{self.data.name}_new")
 
     @property
     def old(self) -> Path:
-        """What was exchanged and can go: its files are links to those of the new data."""
+        """The swapped-out directory. It can be deleted, because its files are hard links shared with the new data."""
         return self.data.with_name(f"{self.data.name}_old")
 
     def kept(self, major: str) -> Path:
-        """Whole data of another version, which no link touches."""
+        """Return the directory for complete data of another version, which shares no hard links."""
         return self.data.with_name(f"{self.data.name}_{major}")
 
     def spare(self, identifier: str) -> Path:
-        """Whole data that another member has, too, and perhaps more of them."""
+        """Return the directory for complete data of which another member has an equal or newer copy."""
         return self.kept(f"{SPARE}_{identifier}")
 
     @property
     def folder(self) -> Path:
-        """Journal, snapshot, and the working folder of ``pg_upgrade``."""
+        """The upgrade directory, with the journal, the snapshot and the work files of ``pg_upgrade``."""
         return self.data.with_name("upgrade")
 
     def program(self, major: str, name: str) -> str:
@@ -73,13 +73,13 @@ class Place:
         return (self.installed / major / "bin" / "pg_upgrade").exists()
 
     def environment(self) -> dict[str, str]:
-        """For PostgreSQL's programs: no connection settings but the password, messages in English."""
+        """Return the environment for PostgreSQL's tools: English messages, and no libpq setting but the password."""
         kept = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
         return {**kept, "PGPASSWORD": self.superuser.password, "LC_ALL": "C"}
 
 
 def run(place: Place, command: list[str], folder: Path | None = None) -> subprocess.CompletedProcess[str]:
-    """Run one of PostgreSQL's programs to its end; a failure is a result."""
+    """Run a PostgreSQL tool to completion. A failure is returned, not raised."""
     return subprocess.run(
         command,
         capture_output=True,
@@ -94,12 +94,12 @@ def run(place: Place, command: list[str], folder: Path | None = None) -> subproc
 
 
 def _unblock() -> None:
-    """The main program holds its signals back; PostgreSQL needs its own."""
+    """Unblock the signals that the main program blocks, because PostgreSQL needs them."""
     signal.pthread_sigmask(signal.SIG_UNBLOCK, WATCHED)
 
 
 def major_of(data: Path) -> str:
-    """'' when there are no data."""
+    """Return the major version of the data, or '' if there is none."""
     try:
         return (data / "PG_VERSION").read_text().strip()
     except OSError:
@@ -107,7 +107,7 @@ def major_of(data: Path) -> str:
 
 
 def control(place: Place, data: Path) -> Mapping[str, str]:
-    """What ``pg_controldata`` says; empty when the folder holds no data that could be started."""
+    """Return the output of ``pg_controldata``; empty if the directory has no startable data."""
     major = major_of(data)
     if not major or not (data / CONTROL).exists() or not place.has(major):
         return {}
@@ -119,37 +119,40 @@ def control(place: Place, data: Path) -> Mapping[str, str]:
 
 
 def identifier(place: Place, data: Path) -> str:
-    """The system identifier of the data; '' when there are none."""
+    """Return the system identifier of the data, or '' if there is none."""
     return control(place, data).get("Database system identifier", "")
 
 
 def kept(place: Place) -> list[Path]:
-    """Whole data of other versions, which no link touches."""
+    """Return all directories with kept data, including spares."""
     folders = place.data.parent.glob(f"{place.data.name}_*")
     return [folder for folder in folders if folder.name.rpartition("_")[2].isdigit()]
 
 
 def is_spare(folder: Path) -> bool:
-    """True for data that do not return by themselves, because another member has them, too."""
+    """Return True for data that is never swapped in automatically, because another member also has it."""
     return folder.name.split("_")[-2] == SPARE
 
 
 def require_none_kept(place: Place) -> None:
-    """Raises InstanceError while former data are here: they may be somebody's way back, and would be replaced."""
+    """Raise InstanceError if previous data is kept here. It would be overwritten, and a rollback may need it."""
     if kept(place):
-        raise InstanceError("former data are kept here already. Cure: confirm what came of them, or return to them")
+        raise InstanceError(
+            "this member still keeps previous data. To fix: confirm or undo the last upgrade or restore"
+        )
 
 
 def remove_new(place: Place) -> None:
-    """What was being made when its program ended. It may be as large as the data, and lie in two folders, which have
-    links to the same files: a copy on its way to another version."""
+    """Remove unfinished new data, which may be as large as the database.
+
+    A copy that was being upgraded occupies two directories, with hard links to the same files.
+    """
     for folder in (place.new, replace(place, data=place.new).new):
         remove(folder)
 
 
 def remove(folder: Path) -> None:
-    """With what it has in tablespaces. The control file goes before the rest: a folder that is half removed must not
-    look like data."""
+    """Remove a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
     if major := major_of(folder):
         tablespaces.remove(folder, major)
     for name in (CONTROL, f"{CONTROL}.old"):

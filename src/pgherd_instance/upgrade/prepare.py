@@ -1,10 +1,10 @@
-"""``/scripts/inplace_upgrade.py MEMBERS``: the checks and the new data folder, beside a primary that goes on working.
+"""``/scripts/inplace_upgrade.py MEMBERS``: checks and prepares an upgrade while the primary keeps running.
 
-Called as in the reference's image (spec lifecycle 6.4): ``PGVERSION`` names the version that is wanted, the argument
-how many members there are. It returns as soon as the former server is about to stop; what comes of the upgrade then is
-written on the member's pod (:data:`store.REPORT`). ``--check`` stops before anything has changed.
+The interface is Spilo's (spec lifecycle 6.4): ``PGVERSION`` is the target version and the argument is the number of
+members. The program returns just before the old server stops. Later progress appears in a pod annotation
+(:data:`store.REPORT`). ``--check`` changes nothing.
 
-Nothing stops before every check has passed. A failure in here leaves the former version serving.
+Nothing stops until all checks have passed. After a failure here, the old version keeps serving.
 """
 
 from __future__ import annotations
@@ -32,15 +32,16 @@ from pgherd_instance.upgrade.store import Store
 logger = logging.getLogger(__name__)
 
 STOPS_WITHIN = 90.0
-"""Seconds from the word to stop until the pod's main program has taken over, or never will."""
+"""Seconds after the stop request within which the main program takes over, if it ever does."""
 OPERATION = "PGHERD_OPERATION"
-"""Whatever it holds comes back in the reports."""
+"""Variable whose value is repeated in the reports."""
 Way = Callable[[Place, Store, Journal, argparse.Namespace], None]
-"""What is prepared. It raises InstanceError while the present data go on serving."""
+"""A function that prepares one kind of operation. If it raises InstanceError, the current data keeps serving."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """0: it goes on by itself, or there is nothing to do; 1: refused; 2: called in a wrong way."""
+    """Return 0 if the operation continues on its own or is unnecessary, 1 if it is refused. Usage errors exit with
+    2."""
     options = _options(arguments)
     patroni = connection.patroni()
     place, store = Place.configured(patroni), Store(patroni)
@@ -56,12 +57,12 @@ def main(arguments: Sequence[str]) -> int:
     wish, way = _wish(place, options)
     with lock.held(place.folder) as is_alone:
         if not is_alone or _goes_on(place, wish):
-            logger.warning("an upgrade of this member is being prepared already")
+            logger.warning("an upgrade of this member is already being prepared")
             return 1
         if way is None:
-            store.report(wish.report("done", f"the data are of PostgreSQL {wish.source} already"))
+            store.report(wish.report("done", f"already on PostgreSQL {wish.source}"))
             return 0
-        store.report(wish.report("check", "looking for what would be in the way"))
+        store.report(wish.report("check", "running the checks"))
         try:
             _forget_interrupted(place, store)
             way(place, store, wish, options)
@@ -75,31 +76,31 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _given_up(*_: object) -> None:
-    raise checks.Refused("it was given up")
+    raise checks.Refused("the operation was cancelled")
 
 
 def _options(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="inplace_upgrade.py")
     parser.add_argument("members", type=int, nargs="?", default=0)
-    parser.add_argument("--check", action="store_true", help="only say what would be in the way")
-    parser.add_argument("--no-way-back", action="store_true", help="no replica keeps the former data")
-    parser.add_argument("--past", metavar="TIME", help="no upgrade: the data of that time, from the archive")
-    parser.add_argument("--no-server", action="store_true", help="for --past, while no member's server runs")
-    parser.add_argument("--logical", action="store_true", help="the new version follows first, and then takes over")
-    parser.add_argument("--wait", action="store_true", help="for --go, and for the poolers")
-    parser.add_argument("--go", action="store_true", help="let the version take over that waits for it")
-    parser.add_argument("--copy", action="store_true", help="a replica has the version beforehand that follows")
-    parser.add_argument("--give-up", action="store_true", help="end what is being prepared; nothing has changed then")
-    parser.add_argument("--back", action="store_true", help="return to the former data, which have followed")
-    parser.add_argument("--confirm", action="store_true", help="remove the former data that this member keeps")
+    parser.add_argument("--check", action="store_true", help="only run the checks")
+    parser.add_argument("--no-way-back", action="store_true", help="keep no previous data for a rollback")
+    parser.add_argument("--past", metavar="TIME", help="restore to this time from the archive instead of upgrading")
+    parser.add_argument("--no-server", action="store_true", help="with --past: no member has a running server")
+    parser.add_argument("--logical", action="store_true", help="upgrade by logical replication")
+    parser.add_argument("--wait", action="store_true", help="wait for --go, and for the poolers to pause")
+    parser.add_argument("--go", action="store_true", help="let a waiting upgrade switch to the new version")
+    parser.add_argument("--copy", action="store_true", help="on a replica: copy the new version before the switch")
+    parser.add_argument("--give-up", action="store_true", help="cancel the preparation; nothing changes")
+    parser.add_argument("--back", action="store_true", help="roll back a logical upgrade")
+    parser.add_argument("--confirm", action="store_true", help="remove the previous data that this member keeps")
     return parser.parse_args(arguments)
 
 
 def _wish(place: Place, options: argparse.Namespace) -> tuple[Journal, Way | None]:
-    """(what is wanted, how it is prepared; None when it is so already)."""
+    """Return the requested operation and the function that prepares it, or None if there is nothing to do."""
     source, target = major_of(place.data), os.environ.get("PGVERSION", "").partition(".")[0]
     if not target.isdecimal():
-        raise InstanceError("PGVERSION names no version")
+        raise InstanceError("PGVERSION is not a major version")
     wish = Journal(Phase.PAUSE, source, target, members=options.members, operation=os.environ.get(OPERATION, ""))
     if options.past:
         return replace(wish, target=source, moment=options.past), _turn_back
@@ -118,12 +119,12 @@ def _wish(place: Place, options: argparse.Namespace) -> tuple[Journal, Way | Non
 
 def _in_place(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
     checks.check(place, store, wish, only=options.check)
-    keeper, why_nobody = ("", "nobody wants it") if options.no_way_back else checks.keeper(place, store)
+    keeper, why_nobody = ("", "rollback is disabled") if options.no_way_back else checks.keeper(place, store)
     if options.check:
         remove(place.new)
         why_nobody = f": {why_nobody}" if why_nobody else ""
-        kept_by = f"{keeper or 'no member'} will keep the former data{why_nobody}"
-        store.report(wish.report("done", f"nothing is in the way; {kept_by}"))
+        kept_by = f"{keeper or 'no member'} will keep the previous data{why_nobody}"
+        store.report(wish.report("done", f"all checks passed; {kept_by}"))
         return
     stop_the_server(place, store, replace(wish, keeper=keeper), waits=options.wait)
 
@@ -135,9 +136,9 @@ def _turn_back(place: Place, store: Store, wish: Journal, options: argparse.Name
     checks.require_leader(store)
     found = restore_in_place.check(place, wish.moment)
     if options.check:
-        store.report(wish.report("done", f"nothing is in the way: {found}"))
+        store.report(wish.report("done", f"all checks passed: {found}"))
         return
-    beside = "the data of that moment are restored beside the present ones, which serve"
+    beside = "restoring next to the current data, which stays available"
     store.report(wish.report("check", beside))
     with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
         timeline = restore_in_place.make(place, wish.moment)
@@ -154,14 +155,14 @@ def _confirm(place: Place, store: Store) -> int:
 
 
 def _goes_on(place: Place, wish: Journal) -> bool:
-    """Whether an earlier call for the same operation has just told the server to stop. Who asked may ask twice."""
+    """Return True if an earlier call for this operation has just stopped the server. Callers may retry."""
     entry = journal.read(place)
     same = entry is not None and entry.operation == wish.operation != "" and entry.phase is Phase.STOP
     return same and journal.age(place) < STOPS_WITHIN
 
 
 def _forget_interrupted(place: Place, store: Store) -> None:
-    """An earlier run of this program was killed after it had paused Patroni: nobody would take over for ever."""
+    """Resume Patroni if an earlier run was killed after pausing it. Otherwise failover would stay disabled."""
     entry = journal.read(place)
     if entry is not None and entry.phase in (Phase.PAUSE, Phase.STOP):
         store.pause(paused=False)

@@ -1,7 +1,8 @@
-"""Data that were replaced while no server ran: every member keeps its own, because any of them may have the last rows.
+"""Tracks data that a restore replaced while no server was running.
 
-The new data name the replaced ones, so each copy of them does. A member that finds its own data there keeps them as a
-spare. Only the member that restored had the most rows, so only its data return by themselves.
+Every member keeps its replaced data, because any of them may have the latest rows. The restored data records the
+replaced identifier, and a member that finds its own there keeps its data as a spare. The restoring member had the most
+WAL, so only its data is swapped back in automatically.
 """
 
 from __future__ import annotations
@@ -22,29 +23,29 @@ _MISSING = re.compile(r'could not find file "([0-9A-F]{24})"')
 
 @dataclass(frozen=True)
 class Replaced:
-    """System identifier of the replaced data, and the time of the new ones."""
+    """System identifier of the replaced data, and the target time of the restore. Stored as JSON."""
 
     identifier: str
     moment: str
 
     @classmethod
     def parse(cls, text: str) -> Replaced | None:
-        """None for an empty text: these data replaced none in that way."""
+        """Parse the file's content. Return None if it is empty, which means that nothing was replaced."""
         return cls(**json.loads(text)) if text else None
 
     @classmethod
     def read(cls, data: Path) -> Replaced | None:
-        """From the folder of the new data."""
+        """Read the record from the restored data directory."""
         file = data / FILE
         return cls.parse(file.read_text()) if file.exists() else None
 
     def write(self, data: Path) -> None:
-        """Into the folder of the new data."""
+        """Write the record to the restored data directory."""
         journal.durably(data / FILE, json.dumps(asdict(self)))
 
 
 def end_of_wal(place: Place) -> tuple[int, int]:
-    """(timeline, position in bytes) at which the WAL of the present data ends. No server has them open."""
+    """Return (timeline, byte position) of the end of the local WAL. No server may be running."""
     known = control(place, place.data)
     timeline = max(int(known["Latest checkpoint's TimeLineID"]), int(known["Min recovery ending loc's timeline"]))
     program, begin = place.program(major_of(place.data), "pg_waldump"), known["Latest checkpoint's REDO location"]
@@ -54,6 +55,6 @@ def end_of_wal(place: Place) -> tuple[int, int]:
     if end := _END.search(read.stdout):
         positions.append(parse_lsn(end[1]))
     if missing := _MISSING.search(read.stderr):
-        # The last record ends where its file does, and there is no statistics.
+        # If the last record ends exactly at a segment boundary, pg_waldump prints no statistics.
         positions.append(Segment.parse(missing[1], int(known["Bytes per WAL segment"])).start)
     return timeline, max(positions)

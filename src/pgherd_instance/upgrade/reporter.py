@@ -1,4 +1,4 @@
-"""Reports of a program that works for hours: seldom enough for the API server, often enough to be believed alive."""
+"""Progress reports of a long operation: rare enough for the API server, frequent enough to serve as a heartbeat."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ AT_LEAST_EVERY = 60.0
 
 
 class Reporter:
-    """Writes on the pod how far the upgrade is that ``wish`` describes. Ends with the process."""
+    """Publishes the progress of ``wish`` on the pod until the process exits."""
 
     def __init__(self, store: Store, wish: Journal) -> None:
         self._store, self._wish = store, wish
@@ -24,7 +24,7 @@ class Reporter:
         threading.Thread(target=self._repeat, name="reports", daemon=True).start()
 
     def say(self, phase: str, text: str) -> None:
-        """A new phase is written at once, other words after some seconds."""
+        """Report progress. A new phase is written at once; other changes are rate-limited."""
         with self._lock:
             changed = self._told is None or self._told[0] != phase
             self._latest = (phase, text)
@@ -32,12 +32,12 @@ class Reporter:
                 self._write()
 
     def end(self) -> None:
-        """Somebody else reports from now on."""
+        """Stop the heartbeat, because other code reports from now on."""
         with self._lock:
             self._told = None
 
     def _repeat(self) -> None:
-        """Nobody asks a program again that has said something a minute ago."""
+        """Repeat the last report every minute, so that the operator does not start the program again."""
         while True:
             time.sleep(AT_MOST_EVERY)
             with self._lock:

@@ -1,11 +1,11 @@
-"""Data of an earlier moment take the place of the present ones, in the same cluster.
+"""Point-in-time recovery that replaces a cluster's own data.
 
-They are made beside the living server, out of its archive, and clients go on working meanwhile. Then they go the way of
-upgraded data (:mod:`switch`), because they get what those have: a system identifier of their own. So the store decides
-between them and the former ones, no replica with the former data can take over, and the way back is one write.
+The data is restored from the archive while the running server serves clients. It gets a new system identifier and is
+then swapped in like upgraded data (:mod:`switch`). So the DCS decides which data is valid, no replica with the previous
+data can take over, and a rollback is a single write.
 
-Their WAL begins a timeline that no other leads to (:mod:`timelines`), further on than the former server ever wrote. In
-the archive it overwrites nothing, and every moment before and after stays within reach.
+The restored data starts a timeline without ancestors (:mod:`timelines`), beyond the end of the previous WAL. It
+overwrites nothing in the archive, so every point in time before and after the restore stays recoverable.
 """
 
 from __future__ import annotations
@@ -38,21 +38,21 @@ from pgherd_instance.upgrade.place import CONTROL, Place, control, remove, requi
 logger = logging.getLogger(__name__)
 
 SPARE = 1.2
-"""Room that the data need beside the present ones, as a share of their size: recovery writes WAL, too."""
+"""Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
 SMALLEST, LARGEST = 200, 600
-"""Bytes between which the checksum of a control file stands, in every version."""
+"""Range of offsets that contains the control file's checksum in every version."""
 
 
 def check(place: Place, moment: str) -> str:
-    """What would be restored, in a sentence. Raises InstanceError with what is in the way."""
+    """Describe what would be restored. Raises InstanceError if the restore is impossible."""
     _, _, (choice, _) = _find(place, moment)
-    return f"{choice.chain[-1].name} and the WAL after it lead there, and the volume has room for both"
+    return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
 
 
 def make(place: Place, moment: str) -> int:
-    """``place.new`` becomes the data of that moment, at rest; the timeline on which they may go on.
+    """Restore into ``place.new``, shut it down cleanly, and return the timeline on which it can continue.
 
-    Raises InstanceError, and then nothing has changed.
+    Raises InstanceError, in which case the current data is unchanged.
     """
     variables, archive, (choice, limit) = _find(place, moment)
     remove(place.new)
@@ -72,7 +72,7 @@ def make(place: Place, moment: str) -> int:
 
 
 def begin_timeline(place: Place, entry: Journal) -> str:
-    """Why the new data cannot be used; empty when they can. The former server has stopped."""
+    """Start the new timeline after the old server has stopped. Return the reason if that fails, else ''."""
     present = control(place, place.data)
     first = parse_lsn(present["Latest checkpoint's REDO location"]) // int(present["Bytes per WAL segment"]) + 2
     try:
@@ -84,7 +84,7 @@ def begin_timeline(place: Place, entry: Journal) -> str:
 
 
 def _find(place: Place, moment: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
-    """(the archive's variables, the archive, what to restore from it)."""
+    """Return (the archive's variables, the archive, the backups and recovery target)."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         raise InstanceError("this cluster has no archive")
@@ -100,28 +100,30 @@ def _find(place: Place, moment: str) -> tuple[dict[str, str], Archive, tuple[Cho
         raise InstanceError(f"{answer.reason}{nearest}")
     newest = answer[0].chain[-1]
     if newest.tablespaces or tablespaces.are_there(place.data):
-        raise InstanceError("both would need the same folders of the tablespaces. Cure: restore into a new cluster")
+        raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
     size = int(max(newest.catalog_size or newest.uncompressed_size, 1) * SPARE)
     volume = disk_space.measure(place.data.parent)
     if not volume.takes(size):
         raise InstanceError(
-            f"{volume.free >> 20} MiB are free on the volume, and {size + int(2 * volume.reserve) >> 20} are needed "
-            "beside the present data. "
-            "Cure: a larger spec.volume.size, or restore into a new cluster"
+            f"{volume.free >> 20} MiB are free on the volume, but {size + int(2 * volume.reserve) >> 20} are needed "
+            "next to the current data. "
+            "To fix: increase spec.volume.size, or restore into a new cluster"
         )
     return variables, archive, answer
 
 
 def _identify_anew(data: Path) -> None:
-    """Give data at rest another system identifier, as ``pg_createsubscriber`` does it. ``pg_resetwal`` has to follow,
-    because their WAL names the former one."""
+    """Give a stopped cluster a new system identifier, as ``pg_createsubscriber`` does.
+
+    Run ``pg_resetwal`` afterwards, because the WAL still has the old identifier.
+    """
     file = data / CONTROL
     content = bytearray(file.read_bytes())
     end = next((end for end in range(SMALLEST, LARGEST, 4) if _checksum(content, end) == content[end : end + 4]), None)
     if end is None:
-        raise InstanceError(f"{file} has no checksum that fits")
+        raise InstanceError(f"{file} has no valid checksum")
     seconds, nanoseconds = divmod(time.time_ns(), 10**9)
-    # As initdb makes it.
+    # The same formula as in initdb.
     content[:8] = struct.pack("=Q", seconds << 32 | (nanoseconds // 1000) << 12 | os.getpid() & 0xFFF)
     content[end : end + 4] = _checksum(content, end)
     with file.open("r+b") as stream:

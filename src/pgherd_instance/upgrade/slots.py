@@ -1,9 +1,10 @@
-"""Logical replication slots: which of them ``pg_upgrade`` carries over, and what has to be done about the others.
+"""Checks logical replication slots before an in-place upgrade.
 
-From 17 on it takes them along, if their readers have everything. It looks at that only once the server has stopped, so
-we look before. Of older data all are lost, and their readers would miss what was written until they are made again.
+From version 17 on, ``pg_upgrade`` migrates slots that are fully consumed. It checks this only after the server has
+stopped, so we check earlier. Slots of older versions are lost, and their consumers would miss all changes until the
+slots are recreated.
 
-Patroni makes a slot of its own configuration (``spec.patroni.slots``) again as soon as somebody drops it.
+Patroni immediately recreates a dropped slot that is listed in ``spec.patroni.slots``.
 """
 
 from __future__ import annotations
@@ -33,45 +34,45 @@ SKIP: LiteralString = "SELECT pg_replication_slot_advance({}, pg_current_wal_lsn
 
 
 def find(conninfo: str, source: str, permanent: Container[str]) -> Iterator[Obstacle]:
-    """``permanent``: slots that Patroni keeps. Raises psycopg.Error."""
+    """Yield the obstacles. ``permanent`` are the slots that Patroni maintains. Raises psycopg.Error."""
     for slot, database, active, lost in _slots(conninfo):
         drop = in_database(database, _statement(DROP, slot))
         if slot in permanent:
-            drop = f"take {slot} out of spec.patroni.slots"
+            drop = f"remove {slot} from spec.patroni.slots"
         if int(source) < CARRIED_OVER_FROM:
-            state = "its reader is connected" if active else "nobody reads it"
+            state = "its consumer is connected" if active else "it is inactive"
             yield Obstacle(
                 f"the logical replication slot {slot} would be lost ({state}); PostgreSQL {CARRIED_OVER_FROM} is the "
-                "first whose slots can be carried over",
-                f"{drop} once its reader has everything, and make it again afterwards",
+                "first version whose slots survive an upgrade",
+                f"{drop} once its consumer has caught up, and recreate it after the upgrade",
             )
         elif lost:
-            yield Obstacle(f"the logical replication slot {slot} has lost what its reader needs", drop)
+            yield Obstacle(f"the logical replication slot {slot} has lost WAL that its consumer needs", drop)
         elif not active and not _skip_nothing(make_conninfo(conninfo, dbname=database), slot):
             yield Obstacle(
-                f"the logical replication slot {slot} has changes that its reader has not got, and it is not connected",
-                f"connect it; or, if nobody needs them, {in_database(database, _statement(SKIP, slot))}",
+                f"the logical replication slot {slot} is inactive and has unconsumed changes",
+                f"connect its consumer; or, to discard them, {in_database(database, _statement(SKIP, slot))}",
             )
 
 
 def skip_nothing(conninfo: str, source: str) -> None:
-    """To be called right before the server stops: see :func:`_skip_nothing`."""
+    """Advance inactive slots past empty transactions. Call this right before the server stops."""
     for slot, database, active, lost in _slots(conninfo) if int(source) >= CARRIED_OVER_FROM else ():
         if not active and not lost:
             _skip_nothing(make_conninfo(conninfo, dbname=database), slot)
 
 
 def _slots(conninfo: str) -> list[tuple[str, str, bool, bool]]:
-    """(name, database, whether its reader is connected, whether it is of no use any more)."""
+    """Return (name, database, is active, is invalidated) for each logical slot."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         return [(str(row[0]), str(row[1]), bool(row[2]), bool(row[3])) for row in server.execute(SLOTS).fetchall()]
 
 
 def _skip_nothing(conninfo: str, slot: str) -> bool:
-    """Move a slot past transactions without a change for its reader, such as those of autovacuum, which ``pg_upgrade``
-    counts as unread; False, and nothing has moved, when there is a change.
+    """Advance a slot past empty transactions, such as autovacuum's, which ``pg_upgrade`` counts as unconsumed.
 
-    It is looked for in a copy that ends with the session, so that nothing is taken from the reader.
+    If the slot has a real change, return False without advancing. The check uses a temporary copy of the slot, so the
+    consumer loses nothing.
     """
     with psycopg.connect(conninfo, autocommit=True) as server:
         present = server.execute(PRESENT).fetchone()

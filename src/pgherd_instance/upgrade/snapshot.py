@@ -1,9 +1,9 @@
-"""What replicas need to build the new data from their own files.
+"""The snapshot from which replicas build the upgraded data out of their own files.
 
-After ``pg_upgrade --link`` almost every file of the new data folder is a link to one of the former folder. A replica
-that stopped where the primary stopped has the same blocks in the file of the same name: it links its own. All other
-files (catalogs, control file, first WAL) are stored whole, as they are before the new server writes for the first time.
-So what a replica starts with is the primary's data at rest, and nothing is copied from files that change.
+After ``pg_upgrade --link``, almost every new file is a hard link to an old one. A replica that stopped at the same
+checkpoint has the same blocks in its old file, and links that. The other files (catalogs, control file, first WAL) are
+saved before the new server starts. So a replica starts from the primary's cleanly stopped data, and copies no file that
+is changing.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ LEFT_OUT = frozenset({"pg_upgrade_output.d", "postmaster.opts", "postmaster.pid"
 
 
 def make(place: Place, entry: Journal) -> None:
-    """Write both files; ``place.new`` is not exchanged yet.
+    """Write the snapshot, before ``place.new`` is swapped in.
 
-    Where there is no room for them, or tablespaces, which cannot be linked, nothing is written, and replicas copy
-    everything.
+    If space is short or there are tablespaces, which cannot be linked, nothing is written and replicas take a full
+    copy.
     """
     forget(place)
     if tablespaces.are_there(place.data):
@@ -48,7 +48,7 @@ def _write(place: Place, entry: Journal) -> None:
     with tarfile.open(place.folder / FILES, "w") as archive:
         for folder in _folders(place.new):
             archive.add(place.new / folder, folder, recursive=False)
-        # The control file last: without it the rest is no data.
+        # The control file comes last, so that a partial snapshot is never valid.
         for name, stat in sorted(_files(place.new), key=lambda file: file[0] == CONTROL):
             origin = former.get((stat.st_dev, stat.st_ino))
             if origin is None:
@@ -70,7 +70,7 @@ def forget(place: Place) -> None:
 
 
 def _files(data: Path) -> Iterator[tuple[str, os.stat_result]]:
-    """Names relative to the data folder."""
+    """Yield each file's relative name and status."""
     for folder, _, names in _walk(data):
         for name in names:
             if name not in LEFT_OUT:
@@ -84,7 +84,7 @@ def _folders(data: Path) -> Iterator[str]:
 
 
 def _walk(data: Path) -> Iterator[tuple[str, list[str], list[str]]]:
-    """Without replication slots, which are the primary's alone; their folder is there."""
+    """Walk the data directory. ``pg_replslot`` appears empty, because slots belong to the primary only."""
     for folder, folders, names in os.walk(data):
         folders[:] = [name for name in folders if name not in LEFT_OUT and not folder.endswith("/pg_replslot")]
         yield folder, folders, names

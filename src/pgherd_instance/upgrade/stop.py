@@ -1,4 +1,4 @@
-"""The former server stops, and the pod's main program goes on with what was prepared (:mod:`switch`)."""
+"""Stops the old server and hands the prepared operation to the pod's main program (:mod:`switch`)."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from pgherd_instance.upgrade.store import Store
 
 PAUSED_WITHIN = 60.0
 HELD = "held"
-"""File in the folder of the upgrades: the poolers hold their clients."""
+"""Marker file in the upgrade directory: the poolers have paused their clients."""
 HELD_WITHIN = 20.0
 
 
 def stop_the_server(place: Place, store: Store, wish: Journal, *, waits: bool = False) -> None:
-    """From its end on clients wait. The pod's main program goes on (:mod:`switch`).
+    """Pause Patroni and request the stop. The downtime begins when this returns.
 
-    ``waits``: whoever asked for it has the poolers hold their clients first, and says then that they do (:data:`HELD`).
+    With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
     """
     started = replace(
         wish, identifiers=tuple(identifier(place, folder) for folder in (place.data, handover.origin(place, wish)))
     )
     journal.write(place, started)
-    store.report(wish.report("run", "the former server stops"))
+    store.report(wish.report("run", "stopping the server"))
     try:
         with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
             server.execute("CHECKPOINT")
@@ -42,7 +42,7 @@ def stop_the_server(place: Place, store: Store, wish: Journal, *, waits: bool = 
             _wait_until_all_know(store)
             if waits:
                 _wait_for_poolers(place, store, wish)
-            # What the second one leaves over is what the stop has to write while clients wait.
+            # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
             server.execute("CHECKPOINT")
         if not (wish.moment or wish.logical):
             slots.skip_nothing(make_conninfo(**connection.local()), wish.source)
@@ -55,17 +55,17 @@ def stop_the_server(place: Place, store: Store, wish: Journal, *, waits: bool = 
 
 
 def _wait_for_poolers(place: Place, store: Store, wish: Journal) -> None:
-    """Not for ever: whoever asked may have died."""
+    """Wait for :data:`HELD`, with a timeout because the caller may have died."""
     held = place.folder / HELD
     held.unlink(missing_ok=True)
-    store.report(wish.report("stop", "everything is ready; the server stops as soon as the poolers hold their clients"))
+    store.report(wish.report("stop", "ready; the server stops as soon as the poolers have paused their clients"))
     deadline = time.monotonic() + HELD_WITHIN
     while not held.exists() and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
 def _wait_until_all_know(store: Store) -> None:
-    """A member that has not heard of the pause would take over. Each says in its state that it is paused."""
+    """Wait until every member reports the pause. One that has not seen it would take over."""
     deadline = time.monotonic() + PAUSED_WITHIN
     while time.monotonic() < deadline:
         members = store.look().members
@@ -76,6 +76,6 @@ def _wait_until_all_know(store: Store) -> None:
 
 
 def _main_program(place: Place) -> int:
-    """The parent of the postmaster: Patroni leaves it to the process above itself."""
+    """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
     postmaster = int((place.data / "postmaster.pid").read_text().split("\n", 1)[0])
     return int(Path(f"/proc/{postmaster}/stat").read_text().rpartition(")")[2].split()[1])

@@ -1,4 +1,4 @@
-"""Patroni's store, asked and told by programs that run while Patroni does not, or beside it."""
+"""Access to Patroni's DCS for programs that run before or next to Patroni."""
 
 from __future__ import annotations
 
@@ -16,62 +16,64 @@ from pgherd_instance import signals
 logger = logging.getLogger(__name__)
 
 REPORT = "pgherd.io/upgrade"
-"""Annotation of the member's own pod: how far its upgrade is, as JSON. Whoever asked for it reads it there."""
+"""Pod annotation with the progress of the member's upgrade, as JSON."""
 FORMER_DATA = "pgherd.io/former-data"
-"""Annotation of a pod that keeps whole data of a former version: which, and their system identifier, as JSON."""
+"""Pod annotation with the version and system identifier of the previous data that the member keeps, as JSON."""
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 PAUSE = 0.5
 TRIES = 10
 
 
 class Store:
-    """``configuration``: Patroni's, as far as it names the store and this member."""
+    """A DCS client. ``configuration`` is the part of Patroni's configuration with the DCS and the member name."""
 
     def __init__(self, configuration: Mapping[str, Any]) -> None:
         self.name = str(configuration["name"])
         self._dcs = get_dcs({**TIMES, **configuration})
 
     def look(self) -> Cluster:
-        """Waits until the store answers. Ends this process when it is asked to end meanwhile."""
+        """Read the cluster's state, retrying until the DCS answers. Exits the process on a stop signal."""
         waits = False
         while True:
             try:
                 return self._dcs.get_cluster()
             except DCSError as error:
                 if not waits:
-                    logger.warning("waiting for Patroni's store: %s", error)
+                    logger.warning("waiting for Patroni's DCS: %s", error)
                 waits = True
                 wait()
 
     def permanent_slots(self) -> Collection[str]:
-        """Those that Patroni makes whenever they are missing."""
+        """Return the slots that Patroni recreates when they are missing."""
         configuration = self.look().config
         return dict((configuration.data.get("slots") if configuration else None) or {}).keys()
 
     def waits_for_this_member(self, cluster: Cluster, former: str) -> bool:
-        """Whether nobody can have written anything since this member stopped: the cluster is paused, nobody else leads
-        it, and its data are still those with the identifier ``former``."""
+        """Return True if no write can have happened since this member stopped.
+
+        That holds if the cluster is paused, has no other leader, and still has the identifier ``former``.
+        """
         leader = cluster.leader.name if cluster.leader else ""
         return is_paused(cluster) and leader in ("", self.name) and cluster.initialize == former
 
     def identify(self, former: str, identifier: str) -> bool:
-        """From now on members serve data with this identifier only, and no longer those with the ``former`` one.
+        """Change the cluster's system identifier from ``former`` to ``identifier``.
 
-        False, and nothing has changed, when the cluster has not waited for that. Kubernetes takes the identifier only
-        if the pause, which stands in the same object, is still as it was at the look.
+        Returns False and changes nothing if the cluster did not wait for this member. On Kubernetes the pause is in the
+        same object, so the write fails if the pause changed since it was read.
         """
         while (cluster := self.look()).initialize != identifier:
             if not self.waits_for_this_member(cluster, former):
                 return False
             try:
                 self._dcs.initialize(create_new=False, sysid=identifier)
-            except Exception as error:  # each store has its own; the next look decides
-                logger.warning("the store did not take the new system identifier: %s", error)
+            except Exception as error:  # each DCS has its own errors; the next read decides
+                logger.warning("cannot write the new system identifier to the DCS: %s", error)
                 wait()
         return True
 
     def pause(self, *, paused: bool) -> None:
-        """Patroni's maintenance mode, in which no member takes over."""
+        """Enable or disable Patroni's maintenance mode, which prevents failovers."""
         while is_paused(cluster := self.look()) != paused:
             dynamic = {**(cluster.config.data if cluster.config else {}), "pause": True}
             if not paused:
@@ -80,12 +82,14 @@ class Store:
             try:
                 self._dcs.set_config_value(json.dumps(dynamic, separators=(",", ":")), version)
             except Exception as error:  # as above
-                logger.warning("the store did not take the pause: %s", error)
+                logger.warning("cannot write the pause to the DCS: %s", error)
                 wait()
 
     def forget_position(self) -> None:
-        """Remove what keeps this member from leading: how far the former leader had written, and the members that may
-        lead in Patroni's ``failsafe_mode``. A leader that ended last leaves only itself there."""
+        """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
+
+        Either could keep this member from becoming the leader. A leader that stopped last is alone in that list.
+        """
         try:
             self._dcs.write_leader_optime(0)
             if patch := getattr(self._dcs, "patch_or_create", None):  # Kubernetes keeps it beside the lock
@@ -93,11 +97,10 @@ class Store:
             else:
                 self._dcs.write_failsafe({})
         except Exception as error:  # as above
-            logger.warning("the position of the former leader stays in the store: %s", error)
+            logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
 
     def forget_synchronous(self) -> None:
-        """Remove the list of synchronous replicas, which is about other data than those that only this member has. No
-        other member may lead as long as it exists."""
+        """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
         for _ in range(TRIES):
             sync = self.look().sync
             if sync.is_empty:
@@ -105,18 +108,18 @@ class Store:
             try:
                 self._dcs.delete_sync_state(version=sync.version)
             except Exception as error:  # as above
-                logger.warning("the list of synchronous replicas stays in the store: %s", error)
+                logger.warning("cannot clear the list of synchronous replicas in the DCS: %s", error)
             wait()
 
     def report(self, text: Mapping[str, str]) -> None:
-        """How far the upgrade is, for whoever asked for it."""
+        """Publish the progress of the upgrade."""
         self._annotate(REPORT, text)
 
     def tell_former_data(self, version: str, identifier: str, state: str = "", *, spare: bool = False) -> None:
-        """This member keeps whole data of a former version, which can come back; '' when it keeps none any more.
+        """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
 
-        ``spare``: another member has them, too, and returns to them.
-        ``state``: whether they follow the present ones (:mod:`pgherd_instance.logical_upgrade.rollback`).
+        ``spare`` means that a rollback uses another member's copy. ``state`` is the state of replication to the
+        previous version (:mod:`pgherd_instance.logical_upgrade.rollback`).
         """
         text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
         if spare:
@@ -124,7 +127,7 @@ class Store:
         self._annotate(FORMER_DATA, text if version else None)
 
     def _annotate(self, name: str, text: Mapping[str, str] | None) -> None:
-        """Only Kubernetes has pods; a failure costs a person's look and nothing else."""
+        """Annotate the pod if the DCS is Kubernetes. A failure only hides progress, so it is just logged."""
         api, namespace = getattr(self._dcs, "_api", None), getattr(self._dcs, "_namespace", "")
         if api is None:
             return
@@ -132,7 +135,7 @@ class Store:
         try:
             api.patch_namespaced_pod(self.name, namespace, body)
         except Exception as error:  # as above
-            logger.warning("the state of the upgrade could not be written on the pod: %s", error)
+            logger.warning("cannot annotate the pod with the upgrade state: %s", error)
 
 
 def is_paused(cluster: Cluster) -> bool:
@@ -140,7 +143,7 @@ def is_paused(cluster: Cluster) -> bool:
 
 
 def wait() -> None:
-    """Until the next try. A main program that was asked to end ends here, before anything has begun."""
+    """Sleep until the next attempt. On a stop signal, exit here, between two steps."""
     deadline = time.monotonic() + PAUSE
     while (left := deadline - time.monotonic()) > 0:
         if signals.wait(left) in signals.STOP:

@@ -1,13 +1,10 @@
-"""The primary's part between the end of the former server and the start of the new one.
+"""The primary's steps between stopping the old server and starting the new one.
 
-Runs in the pod's main program, before Patroni, while no server and no other program of the pod runs. Each phase is
-written down before it begins, so a pod that ended at any moment goes on here when it starts again: back to the former
-version until ``pg_upgrade`` has finished, to the new one from then on.
+Runs in the main program before Patroni, while nothing else in the pod runs. Each phase is recorded before it begins, so
+a restarted pod resumes here. It returns to the old version if ``pg_upgrade`` had not finished, and otherwise continues.
 
-It may have been away for so long, or unable to reach the store, that the others were let go on with the former data.
-Then the way leads back from every phase, because they have taken writes.
-
-Which data this member starts with, after an upgrade that was interrupted here, or that happened on the leader.
+If the pod was down or cut off from the DCS for long, the other members may have been resumed on the old data. They have
+then accepted writes, so every phase returns to the old version.
 """
 
 from __future__ import annotations
@@ -28,13 +25,13 @@ from pgherd_instance.upgrade.store import Store
 
 logger = logging.getLogger(__name__)
 
-WENT_ON = "the cluster was taken out of its pause meanwhile, and goes on with its former data"
+WENT_ON = "the cluster was resumed in the meantime and continues with its previous data"
 
 
 def carry_on(place: Place, store: Store, entry: Journal) -> None:
-    """Afterwards the data folder holds whole data, of the former version or of the new one."""
+    """Continue from the journal's phase until the data directory holds complete old or new data."""
     if entry.phase in (Phase.PAUSE, Phase.LINK):
-        _return(place, store, entry, "the pod ended before the new data were whole")
+        _return(place, store, entry, "the pod stopped before the new data was complete")
         return
     if entry.phase is Phase.STOP:
         reason = _objection(place, store, entry)
@@ -50,7 +47,7 @@ def carry_on(place: Place, store: Store, entry: Journal) -> None:
             snapshot.forget(place)
         elif entry.members > 1:
             snapshot.make(place, entry)
-        # No link touches data that were restored or copied, so the former ones are the way back.
+        # Restored or copied data shares no hard links with the old data, which therefore allows a rollback.
         aside = place.kept(entry.identifiers[0]) if entry.moment else place.old
         if entry.logical:
             aside = place.kept(entry.source)
@@ -67,7 +64,7 @@ def carry_on(place: Place, store: Store, entry: Journal) -> None:
         if store.identify(*entry.identifiers):
             store.pause(paused=False)
             journal.write(place, entry.at(Phase.FINISH))
-            store.report(entry.report("run", "the new server starts"))
+            store.report(entry.report("run", "starting the new server"))
             return
         entry = journal.write(place, entry.exchange_back(WENT_ON))
     if entry.phase is Phase.RETURN:
@@ -77,15 +74,15 @@ def carry_on(place: Place, store: Store, entry: Journal) -> None:
 
 
 def _objection(place: Place, store: Store, entry: Journal) -> str:
-    """Why this member may not go on: its data are not at rest, or somebody else may lead by now."""
+    """Return why the switch must not continue: an unclean shutdown, or another possible leader. Else return ''."""
     state = control(place, place.data).get("Database cluster state")
     if state != "shut down":
-        return f"the former server did not stop in order (it says: {state})"
+        return f"the server did not shut down cleanly (cluster state: {state})"
     return "" if store.waits_for_this_member(store.look(), entry.identifiers[0]) else WENT_ON
 
 
 def _complete(place: Place, entry: Journal) -> tuple[Journal, str]:
-    """Make the new data whole: (the journal, why it failed)."""
+    """Complete the new data. Return (journal entry, error message or '')."""
     if entry.logical:
         entry = journal.write(place, entry.at(Phase.LINK))
         reason = handover.complete(place, entry)
@@ -94,7 +91,7 @@ def _complete(place: Place, entry: Journal) -> tuple[Journal, str]:
 
 
 def _link(place: Place, entry: Journal) -> tuple[Journal, str]:
-    """(the journal, why it failed)."""
+    """Run ``pg_upgrade``. Return (journal entry, error message or '')."""
     checkpoint = control(place, place.data)["Latest checkpoint location"]
     entry = journal.write(place, entry.stopped_at(checkpoint))
     (place.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered(place, entry.target)))
@@ -107,7 +104,7 @@ def _link(place: Place, entry: Journal) -> tuple[Journal, str]:
 
 
 def _begin_timeline(place: Place, entry: Journal) -> tuple[Journal, str]:
-    """(the journal, why it failed)."""
+    """Start the timeline of restored data. Return (journal entry, error message or '')."""
     entry = journal.write(place, entry.at(Phase.LINK))
     if reason := restore_in_place.begin_timeline(place, entry):
         return entry, reason
@@ -115,9 +112,12 @@ def _begin_timeline(place: Place, entry: Journal) -> tuple[Journal, str]:
 
 
 def _return(place: Place, store: Store, entry: Journal, reason: str) -> None:
-    """The former data serve again. No server of the new version has taken a write on them: what ``pg_upgrade`` starts
-    after linking knows no client, so taking its mark off the control file is enough (PostgreSQL's documentation)."""
-    logger.error("the data of PostgreSQL %s stay: %s", entry.source, reason)
+    """Return to the old data.
+
+    No client has written through the new version, so it is enough to undo ``pg_upgrade``'s renaming of the control file
+    (see PostgreSQL's documentation).
+    """
+    logger.error("keeping the data of PostgreSQL %s: %s", entry.source, reason)
     marked = place.data / f"{CONTROL}.old"
     if marked.exists():
         marked.replace(place.data / CONTROL)
@@ -132,7 +132,7 @@ def _return(place: Place, store: Store, entry: Journal, reason: str) -> None:
 
 
 def settle_data(place: Place, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
-    """``configuration``: Patroni's, as far as it names the store and this member."""
+    """Resume an interrupted operation, then follow the DCS. See :class:`Store` for ``configuration``."""
     store = Store(configuration)
     if interrupted is not None:
         carry_on(place, store, interrupted)

@@ -1,11 +1,11 @@
-"""The first timeline of new data, whose archive may have the WAL of other data.
+"""Chooses the first timeline of new data whose archive may contain unrelated WAL.
 
-An archive folder belongs to a name and a major version. So new data can find WAL there that is not theirs: of an
-upgrade that was taken back, or of a deleted cluster with the same name. A server that recovers asks its archive for the
-timeline after its own. It would follow the history of the other data, and never start again.
+An archive's location depends on the cluster name and the major version. So it may contain WAL from a rolled-back
+upgrade, or from a deleted cluster of the same name. A recovering server asks the archive for the next timeline. It
+would follow the unrelated history and never start again.
 
-Invariant: new data begin on a timeline of which the archive has nothing, far from all that it has. The gap keeps a
-server that recovers from reaching the next history, because it counts upwards and stops at the first missing timeline.
+Invariant: new data starts on a timeline far above all those in the archive. A recovering server counts upwards and
+stops at the first missing timeline, so it never crosses the gap.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from pgherd_instance.upgrade.place import Place, control, run
 logger = logging.getLogger(__name__)
 
 APART = 1 << 16
-"""Failovers that a history may see before its timelines reach those of the next one."""
+"""Number of failovers after which one history would reach the timelines of the next."""
 PATIENCE = 10.0
 """Seconds for an archive to answer."""
 DAY = 24 * 3600
@@ -44,14 +44,13 @@ ALONE = ("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c",
 
 
 def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) -> int:
-    """The timeline on which new data of this major version have to begin; 0 if any will do, because the cluster has no
-    archive, or an empty one.
+    """Return the first timeline for new data of this major version, or 0 if the archive is absent or empty.
 
-    ``restored_from``: variables of the archive that the data come from. If it is the cluster's own, PostgreSQL has
-    looked there for an unused timeline at the end of the recovery, and the history goes on.
+    ``restored_from`` has the variables of the source archive. If that is the cluster's own, the result is 0: PostgreSQL
+    has already chosen an unused timeline there, and the history continues.
 
-    If the archive does not answer, what it has is unknown. Then the number comes from the date. It is larger than all
-    that begin otherwise, and fits into the 31 bits that PostgreSQL shows.
+    If the archive is unreachable, the number is derived from the date. It exceeds all numbers chosen in other ways, and
+    fits in the 31 bits that PostgreSQL displays.
     """
     variables = _variables(major)
     if not variables or not wal_environment.has_folder(variables) or _place(variables) == _place(restored_from):
@@ -61,46 +60,47 @@ def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) 
         archive.wal.require_answer(PATIENCE)
         taken = newest(archive)
     except ArchiveError as error:
-        logger.warning("the new data begin on a timeline far from all others, because of the archive: %s", error)
+        logger.warning("cannot read the archive, so the new data starts on a timeline far above all others: %s", error)
         return after(int(time.time() / DAY) * APART)
     return after(taken) if taken else 0
 
 
 def newest(archive: Archive) -> int:
-    """The highest timeline of which the archive has WAL or a base backup; 0 if it is empty. Raises Unavailable."""
+    """Return the highest timeline with WAL or a base backup, or 0 if the archive is empty. Raises Unavailable."""
     backups = archive.store.folder(BACKUP_FOLDER)
     found = max(map(_timeline_of, (*(stored.name for stored in backups.objects), *backups.folders)), default=0)
     last = ""
-    # The names are sorted, so one question for each timeline is enough.
+    # The names are sorted, so one request for each timeline is enough.
     while name := next(archive.wal.names(last), ""):
         found, last = max(found, _timeline_of(name)), f"{name[:8]}~"
     return found
 
 
 def _timeline_of(name: str) -> int:
-    """0 for an object that is neither WAL nor a base backup."""
+    """Return an object's timeline, or 0 if it is neither WAL nor a base backup."""
     match = re.match(r"(?:.*/base_)?([0-9A-F]{8})", name)
     return int(match[1], 16) if match else 0
 
 
 def after(taken: int) -> int:
-    """The first timeline of the history after that of the timeline ``taken``."""
+    """Return the first timeline of the next history after ``taken``."""
     return (taken // APART + 1) * APART + 1
 
 
 def later(timeline: int, present: int) -> int:
-    """``timeline`` for data that are on the timeline ``present``, or the next history if they are as far already:
-    ``pg_resetwal`` never lowers the number, and the history file would have another one than the data."""
+    """Return ``timeline``, or the start of the next history if ``present`` has already reached it.
+
+    ``pg_resetwal`` never lowers the timeline, so the history file would not match the data.
+    """
     return timeline if timeline > present else after(present)
 
 
 def begin(place: Place, data: Path, major: str, timeline: int, first: int = 0) -> None:
-    """Let ``data`` at rest go on with this timeline, which has no ancestors. ``first``: number of its first segment, if
-    it has to be a later one than the next.
+    """Move the stopped cluster ``data`` to a timeline without ancestors, starting no earlier than segment ``first``.
 
-    A standby cannot begin with them before a server has run on them once: :func:`start_once`, or ``pg_upgrade``.
+    A server must run on it once before a standby can use it: :func:`start_once` or ``pg_upgrade``.
 
-    :raises InstanceError: ``pg_resetwal`` refuses it.
+    :raises InstanceError: ``pg_resetwal`` failed.
     """
     present = control(place, data)
     size = int(present["Bytes per WAL segment"])
@@ -112,7 +112,7 @@ def begin(place: Place, data: Path, major: str, timeline: int, first: int = 0) -
     wal = data / "pg_wal"
     for file in wal.glob("*.history"):
         file.unlink()
-    # Replicas ask for it. One without lines says that no other timeline leads here.
+    # Replicas request this file. Having no entries means that the timeline has no parent.
     _write_history(data, timeline, "# new data, whose archive had the WAL of others\n")
 
 
@@ -126,25 +126,24 @@ def start_once(place: Place, data: Path, major: str) -> None:
     """Start the server once, without connections, as at the end of ``pg_upgrade``. Raises InstanceError."""
     started = run(place, [place.program(major, "postgres"), "--single", "-D", str(data), *ALONE, "template1"])
     if started.returncode:
-        raise InstanceError(f"the data do not start on their new timeline: {started.stderr.strip()}")
+        raise InstanceError(f"the data does not start on its new timeline: {started.stderr.strip()}")
 
 
 def separate(place: Place, data: Path, major: str, timeline: int) -> None:
-    """The first data of a cluster, which are at rest, begin on this timeline. The archive may have base backups, but
-    none of these data. Raises InstanceError."""
+    """Move a new, stopped cluster to this timeline, and request its first base backup. Raises InstanceError."""
     timeline = later(timeline, int(control(place, data)["Latest checkpoint's TimeLineID"]))
-    logger.warning("the archive may have WAL of other data; the new data begin on timeline %s", timeline)
+    logger.warning("the archive may contain unrelated WAL; the new data starts on timeline %s", timeline)
     begin(place, data, major, timeline)
-    # The primary stays on this timeline until the next promotion, and Patroni cannot read a history without a line. No
-    # data have the timeline that this one names.
+    # The primary stays on this timeline until the next promotion, and Patroni cannot read an empty history. So name a
+    # parent timeline that was never used.
     position = control(place, data)["Latest checkpoint's REDO location"]
     _write_history(data, timeline, f"{timeline - 1}\t{position}\tthe archive had the WAL of others\n")
     start_once(place, data, major)
-    want_backup(place.data, "the archive has none of the new data")
+    want_backup(place.data, "the archive has no backup of the new data")
 
 
 def _place(variables: Mapping[str, str]) -> str:
-    """'' if the variables name no archive that can be used."""
+    """Return the archive's location, or '' if the variables define no usable one."""
     try:
         return str(locate(variables)).rstrip("/")
     except ArchiveError:
@@ -152,7 +151,7 @@ def _place(variables: Mapping[str, str]) -> str:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """``FOLDER``: data that ``initdb`` has just made. Returns the exit status of the program."""
+    """``DIRECTORY``: choose the timeline of data that ``initdb`` has just created. Return the exit status."""
     place, major = Place.configured(connection.patroni()), connection.major()
     if timeline := unused(major):
         separate(place, Path(arguments[0]), major, timeline)
@@ -160,7 +159,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _variables(major: str) -> Mapping[str, str]:
-    """Those of the cluster's own archive for this major version; empty if it has none."""
+    """Return the variables of the cluster's own archive for this major version; empty if it has none."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         return {}

@@ -1,10 +1,10 @@
-"""An earlier moment is prepared while no server of the cluster runs.
+"""Prepares an in-place restore while no server of the cluster is running.
 
-No program can stop the servers in order here, and no member is known to have all rows. So nothing is exchanged in this
-program: the prepared data become former data of this member, which the cluster can return to (:mod:`follow`). The
-operator then names them in Patroni's store. This member leads with them, and each member keeps the data that it had.
+The servers cannot be shut down cleanly, and no member is known to have all rows. So this program swaps nothing. It
+stores the restored data like data that is kept for a rollback (:mod:`follow`), and the operator writes its identifier
+to the DCS. This member then becomes the leader, and every member keeps its previous data.
 
-Invariant: until the store names the prepared data, the present ones are untouched. Afterwards they are only renamed.
+Invariant: the current data is untouched until the DCS has the new identifier. After that it is only renamed.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ from pgherd_instance.upgrade.store import Store
 
 
 def prepare(place: Place, store: Store, wish: Journal, *, only_check: bool) -> None:
-    """Restore the moment beside the present data. Raises InstanceError, and then nothing has changed."""
+    """Restore next to the current data. Raises InstanceError, in which case nothing has changed."""
     _require_no_primary(store)
     present = identifier(place, place.data)
     if not present:
-        reason = "the control file of the present data cannot be read, so the cluster could not return to them"
-        raise Refused(f"{reason}. Cure: restore into a new cluster")
+        reason = "the control file of the current data is unreadable, so the restore could not be undone"
+        raise Refused(f"{reason}. To fix: restore into a new cluster")
     if not only_check and any(_is_prepared(folder, present, wish.moment) for folder in kept(place)):
-        # The pod ended before it could report that.
+        # The pod stopped before it could report this.
         _tell_ready(place, store, wish)
         return
     found = restore_in_place.check(place, wish.moment)
     if only_check:
         timeline, position = end_of_wal(place)
-        done = wish.report("done", f"nothing is in the way: {found}")
+        done = wish.report("done", f"all checks passed: {found}")
         store.report({**done, "wal": f"{timeline:08X}{position:016X}"})
         return
-    beside = "no server runs; the data of that moment are restored beside the present ones"
+    beside = "no server is running; restoring next to the current data"
     store.report(wish.report("check", beside))
     with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
         timeline = restore_in_place.make(place, wish.moment)
@@ -59,13 +59,13 @@ def _is_prepared(folder: Path, present: str, moment: str) -> bool:
 
 
 def _tell_ready(place: Place, store: Store, wish: Journal) -> None:
-    want_backup(place.data, f"the data of {wish.moment} take over")
+    want_backup(place.data, f"the cluster is being restored to {wish.moment}")
     tell(place, store)
-    store.report(wish.report("ready", f"the data of {wish.moment} are ready"))
+    store.report(wish.report("ready", f"the data of {wish.moment} is ready"))
 
 
 def _require_no_primary(store: Store) -> None:
-    """A member may hold the leader lock for some minutes while its server does not start."""
+    """Raise Refused if a primary runs. A member whose server cannot start may hold the leader lock for minutes."""
     leader = store.look().leader
     if leader is not None and leader.member.data.get("state") == "running":
-        raise Refused(f"{leader.name} leads again. Cure: repeat the command")
+        raise Refused(f"{leader.name} is running as the primary again. To fix: repeat the command")
