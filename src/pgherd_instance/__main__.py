@@ -37,9 +37,9 @@ COMMANDS = {
     "read-archive": "pgherd_instance.archive.read_archive:main",
     "logical-backup": "pgherd_instance.dumps.logical_backup:main",
 }
-ENDS_THE_POD = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
+FATAL_COMMANDS = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
 """If one of these commands fails, there is no data to start with and the container exits."""
-SESSIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0"
+SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0"
 """Overrides ``ALTER DATABASE … SET`` in our sessions and in those of the PostgreSQL tools that we run. A timeout would
 abort a check that takes hours. A search path would let a database owner inject operators into a superuser's queries."""
 
@@ -55,14 +55,14 @@ def main(arguments: Sequence[str]) -> int:
         # Do this first: PID 1 of a container drops a stop signal that arrives earlier.
         signals.hold()
     else:
-        os.environ.setdefault("PGOPTIONS", SESSIONS)
+        os.environ.setdefault("PGOPTIONS", SESSION_OPTIONS)
     module, _, function = COMMANDS[name].partition(":")
     try:
         return int(getattr(importlib.import_module(module), function)(rest))
     except InstanceError as error:
         logging.error("%s", error)
-        if name in ENDS_THE_POD:
-            termination_log.leave(termination_log.shown([str(error)]))
+        if name in FATAL_COMMANDS:
+            termination_log.write(termination_log.one_line([str(error)]))
         return 1
 
 

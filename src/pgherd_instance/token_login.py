@@ -27,7 +27,7 @@ account required pam_permit.so
 """
 AUTHORITIES = "SSL_CERT_FILE"
 """Variable with the CA file for the provider's certificate. The default is the system's trust store."""
-PATIENCE = 5.0
+TIMEOUT = 5.0
 """Seconds for the provider's answer. PostgreSQL gives a client a minute to log in."""
 LARGEST_ANSWER = 64 * 1024
 
@@ -69,7 +69,7 @@ def check(user: str, token: str, provider: str, name_field: str, properties: Ite
 
 def _answer(address: str) -> Mapping[str, Any]:
     try:
-        with build_opener(_NoRedirects).open(address, timeout=PATIENCE) as response:
+        with build_opener(_NoRedirects).open(address, timeout=TIMEOUT) as response:
             answer = json.loads(response.read(LARGEST_ANSWER))
     except HTTPError as refusal:
         raise Refused(f"the provider does not accept the token (status {refusal.code})") from None
@@ -89,12 +89,12 @@ def main() -> int:
     try:
         check(user, token, provider, name_field, properties)
     except Refused as reason:
-        _tell(f"login of role {user!r} by token refused: {reason}")
+        _log(f"login of role {user!r} by token refused: {reason}")
         return 1
     return 0
 
 
-def _tell(message: str) -> None:
+def _log(message: str) -> None:
     """Write to the calling backend's standard error, which the logging collector reads. Ours is discarded."""
     with suppress(OSError), Path(f"/proc/{os.getppid()}/fd/2").open("w") as log:
         log.write(f"{message}\n")

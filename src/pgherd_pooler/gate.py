@@ -4,7 +4,7 @@
 
     GET  /                    returns a nonce, valid for one request
     POST /pause?seconds=15    queues new transactions; answers when the running ones have finished,
-                              or with "busy" after PATIENCE
+                              or with "busy" after DRAIN_TIMEOUT
     POST /resume              resumes as soon as the server behind the Service accepts writes
 
 Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
@@ -28,10 +28,10 @@ from urllib.parse import parse_qs, urlsplit
 
 PORT = 8008
 """Default port. In a pod where Patroni already uses it, ``CONNECTION_POOLER_GATE_PORT`` sets another."""
-LONGEST = 120.0
-PATIENCE = 5.0
+MAX_PAUSE = 120.0
+DRAIN_TIMEOUT = 5.0
 """Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
-EVERY = 0.05
+POLL_INTERVAL = 0.05
 NO_CONNECTION = 2
 """Exit status of psql if it cannot connect. PgBouncer may just be busy, and must not stay paused."""
 WRITABLE = "SELECT NOT pg_catalog.pg_is_in_recovery()"
@@ -58,23 +58,23 @@ class Gate:
                 self._opens.cancel()
             else:
                 self._closing = [self._console(socket, "PAUSE") for socket in self.sockets]
-            self._opens = threading.Timer(min(seconds, LONGEST), self._go_on)
+            self._opens = threading.Timer(min(seconds, MAX_PAUSE), self._resume)
             self._opens.daemon = True
             self._opens.start()
-        deadline = time.monotonic() + min(PATIENCE, seconds)
+        deadline = time.monotonic() + min(DRAIN_TIMEOUT, seconds)
         while any(process.poll() is None for process in self._closing):
             if time.monotonic() > deadline:
                 return False
-            time.sleep(EVERY)
+            time.sleep(POLL_INTERVAL)
         return True
 
     def open(self) -> None:
         """Resume once the server accepts writes or the pause has expired."""
         while self._opens is not None and not self._is_writable():
-            time.sleep(EVERY)
-        self._go_on()
+            time.sleep(POLL_INTERVAL)
+        self._resume()
 
-    def _go_on(self) -> None:
+    def _resume(self) -> None:
         with self._lock:
             if self._opens is not None:
                 self._opens.cancel()
@@ -85,7 +85,7 @@ class Gate:
                     process.wait()
                 for socket in self.sockets:
                     while self._console(socket, "RESUME").wait() == NO_CONNECTION:
-                        time.sleep(EVERY)
+                        time.sleep(POLL_INTERVAL)
 
     def _console(self, socket: str, command: str) -> subprocess.Popen[bytes]:
         return _psql(

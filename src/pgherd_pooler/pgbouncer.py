@@ -7,7 +7,7 @@ cannot be quoted is rejected, with the variable's name, before PgBouncer starts.
   arbitrary. The last resort is ``/dev/shm``, which every container has.
 * A changed certificate or user list is reloaded (SIGHUP) without affecting clients.
 * PgBouncer starts once the server answers, so a new pod gets no clients that it cannot serve. It starts anyway after
-  :data:`PATIENCE`.
+  :data:`SERVER_TIMEOUT`.
 * SIGTERM waits until Services have dropped this pod, lets transactions finish, and closes all connections (PgBouncer's
   SIGINT). The pod's grace period is the limit. A second SIGTERM stops it at once.
 * A server that vanishes silently is detected within about eleven seconds.
@@ -33,16 +33,16 @@ from pathlib import Path
 from pgherd_pooler import gate
 
 PROGRAM = "/usr/sbin/pgbouncer"
-FOLDERS = ("/run/pgbouncer", "/tmp", "/dev/shm")
+DIRECTORIES = ("/run/pgbouncer", "/tmp", "/dev/shm")
 USER_LIST = "/etc/pgbouncer/userlist.txt"
 CLIENT_TLS = ("require", "prefer", "allow", "disable", "verify-ca", "verify-full")
 EXTRA = "CONNECTION_POOLER_EXTRA_"
-PATIENCE = 20
+SERVER_TIMEOUT = 20
 """Seconds to wait for the server before accepting clients. ``CONNECTION_POOLER_PATIENCE`` overrides it."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
-ENDS = (signal.SIGTERM, signal.SIGINT)
-LOOK_AT_FILES = 10.0
-FORGOTTEN_AFTER, FORGOTTEN_AT_ONCE = 3.0, 0.2
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+FILE_CHECK_INTERVAL = 10.0
+STOP_DELAY, LOCAL_STOP_DELAY = 3.0, 0.2
 """Seconds until Services stop routing to this pod: on Kubernetes, and under localkube."""
 
 
@@ -54,7 +54,7 @@ class SettingError(Exception):
 class Files:
     """This pod's private directory and PgBouncer's input files. ``ca`` is '' without client certificates."""
 
-    folder: Path
+    directory: Path
     user_list: str
     certificate: str
     key: str
@@ -62,7 +62,7 @@ class Files:
 
     def socket(self, process: int) -> str:
         """Return the socket of a process, counted from 1. An abstract socket avoids the limit on path length."""
-        return f"@{self.folder.name}-{process}"
+        return f"@{self.directory.name}-{process}"
 
     def watched(self) -> list[Path]:
         return [Path(name) for name in (self.certificate, self.key, self.ca, self.user_list) if name]
@@ -216,22 +216,22 @@ def extra(environment: Mapping[str, str]) -> dict[str, object]:
     return {name.removeprefix(EXTRA).lower(): text(environment, name) for name in sorted(names)}
 
 
-def own_folder(environment: Mapping[str, str]) -> Path:
-    for folder in FOLDERS:
-        if os.access(place := real(environment, folder), os.W_OK):
+def private_directory(environment: Mapping[str, str]) -> Path:
+    for directory in DIRECTORIES:
+        if os.access(place := real(environment, directory), os.W_OK):
             return Path(tempfile.mkdtemp(prefix="pgbouncer-", dir=place))
-    raise SettingError(f"none of {', '.join(FOLDERS)} can be written; mount an emptyDir at one of them")
+    raise SettingError(f"none of {', '.join(DIRECTORIES)} can be written; mount an emptyDir at one of them")
 
 
-def certificates(environment: Mapping[str, str], folder: Path) -> Files:
+def certificates(environment: Mapping[str, str], directory: Path) -> Files:
     """Return the cluster's certificate, or create a self-signed one so that connections are at least encrypted."""
     user_list = real(environment, USER_LIST)
     certificate = real(environment, text(environment, "CONNECTION_POOLER_CLIENT_TLS_CRT"))
     if certificate:
         key = real(environment, required(environment, "CONNECTION_POOLER_CLIENT_TLS_KEY"))
         authority = real(environment, text(environment, "CONNECTION_POOLER_CLIENT_CA_FILE"))
-        return Files(folder, user_list, certificate, key, authority)
-    files = Files(folder, user_list, str(folder / "pgbouncer.crt"), str(folder / "pgbouncer.key"), "")
+        return Files(directory, user_list, certificate, key, authority)
+    files = Files(directory, user_list, str(directory / "pgbouncer.crt"), str(directory / "pgbouncer.key"), "")
     pair = ("-keyout", files.key, "-out", files.certificate, "-subj", "/CN=spilo.dummy.org", "-days", "3650")
     kind = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
     subprocess.run(("openssl", "req", "-x509", *kind, *pair), check=True, capture_output=True)
@@ -241,7 +241,7 @@ def certificates(environment: Mapping[str, str], folder: Path) -> Files:
 def start(environment: Mapping[str, str], files: Files) -> list[subprocess.Popen[bytes]]:
     started = []
     for process in range(1, processes(environment) + 1):
-        file = files.folder / f"{process}.ini"
+        file = files.directory / f"{process}.ini"
         file.write_text(configuration(environment, files, process))
         unblocked = lambda: signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)  # noqa: E731
         command = (real(environment, PROGRAM), str(file))
@@ -266,22 +266,22 @@ def open_gate(environment: Mapping[str, str], files: Files) -> None:
 
 def await_server(environment: Mapping[str, str]) -> bool:
     """Wait until the server answers or the timeout expires. Return False after a stop signal."""
-    deadline = time.monotonic() + number(environment, "CONNECTION_POOLER_PATIENCE", PATIENCE)
+    deadline = time.monotonic() + number(environment, "CONNECTION_POOLER_PATIENCE", SERVER_TIMEOUT)
     while time.monotonic() < deadline and not gate.answers(environment):
-        if signal.sigtimedwait(ENDS, 0.5):
+        if signal.sigtimedwait(STOP_SIGNALS, 0.5):
             return False
     return True
 
 
-def supervise(children: list[subprocess.Popen[bytes]], files: Files, forgotten: float) -> int:
+def supervise(children: list[subprocess.Popen[bytes]], files: Files, stop_delay: float) -> int:
     """Wait for all processes, and return the exit status of the first one that exited.
 
     If one exits, the others are stopped, so that the node restarts the container. After a stop signal they keep serving
-    for ``forgotten`` seconds.
+    for ``stop_delay`` seconds.
     """
     seen, stopping, status = versions(files), False, None
     while True:
-        came = signal.sigtimedwait(SIGNALS, LOOK_AT_FILES)
+        came = signal.sigtimedwait(SIGNALS, FILE_CHECK_INTERVAL)
         number = came.si_signo if came else 0
         ended = [child.returncode for child in children if child.poll() is not None]
         if status is None and ended:
@@ -289,9 +289,9 @@ def supervise(children: list[subprocess.Popen[bytes]], files: Files, forgotten: 
         if len(ended) == len(children):
             return status or 0
         now = versions(files)
-        if number in ENDS:
+        if number in STOP_SIGNALS:
             if not stopping:
-                time.sleep(forgotten)
+                time.sleep(stop_delay)
             send(children, signal.SIGQUIT if stopping else signal.SIGINT)
             stopping = True
         elif ended and not stopping:
@@ -320,12 +320,12 @@ def versions(files: Files) -> list[tuple[int, int] | None]:
 
 def main(environment: Mapping[str, str]) -> int:
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
-    folder = own_folder(environment)
-    files = certificates(environment, folder)
+    directory = private_directory(environment)
+    files = certificates(environment, directory)
     configuration(environment, files, 1)
-    forgotten = FORGOTTEN_AT_ONCE if environment.get("PGHERD_POD_ROOT") else FORGOTTEN_AFTER
+    stop_delay = LOCAL_STOP_DELAY if environment.get("PGHERD_POD_ROOT") else STOP_DELAY
     if not await_server(environment):
         return 0
     children = start(environment, files)
     open_gate(environment, files)
-    return supervise(children, files, forgotten)
+    return supervise(children, files, stop_delay)

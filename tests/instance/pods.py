@@ -24,7 +24,7 @@ from instance.api_server import ApiServer
 from localkube.node import processes
 from localkube.node.sandbox import Sandbox, probe
 from pauses import pauses
-from pgherd_instance.config.wal_environment import FOLDER, ON_THIS_MACHINE
+from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
 from postgresql_server import binaries
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
@@ -266,7 +266,7 @@ class Pods:
         folder = self.folder / f"archive-{scope}"
         folder.mkdir()
         self.sandbox.own(folder)
-        return {FOLDER: str(folder), "WAL_S3_BUCKET": ON_THIS_MACHINE}
+        return {BUCKETS_DIRECTORY: str(folder), "WAL_S3_BUCKET": ON_THIS_MACHINE}
 
     def _common(self, scope: str, major: int, address: str) -> dict[str, str]:
         return {

@@ -15,14 +15,14 @@ from pgarchive.choose import Choice, Target, choose
 from pgarchive.numbers import USUAL_SCHEDULE as SCHEDULE
 from pgherd_instance.archive import archive_status
 from pgherd_instance.archive.base_backups import (
-    PATIENCE,
+    GRACE_PERIOD,
+    Duty,
     Plan,
     Settings,
-    Turn,
     choose_member,
     decide,
+    duty_of,
     settings_of,
-    turn_of,
 )
 from pgherd_instance.data.from_archive import Leader, too_far
 from pgherd_instance.server import connection
@@ -43,18 +43,18 @@ CLUSTER = [member("a", "leader"), member("b", "sync_standby"), member("c", "repl
 
 def test_a_backup_is_due_when_there_is_none_since_the_last_time() -> None:
     now = LAST + timedelta(hours=3)
-    assert decide(SINCE, None, SCHEDULE, Turn.YES, now) == Plan(False, NEXT)
-    assert decide(BEFORE, None, SCHEDULE, Turn.YES, now) == Plan(True, NEXT)
-    assert decide(AHEAD, None, SCHEDULE, Turn.YES, now) == Plan(True, NEXT)
-    assert decide(BEFORE, None, SCHEDULE, Turn.NO, now) == Plan(False, now + PATIENCE)
-    assert decide(BEFORE, now - timedelta(minutes=1), SCHEDULE, Turn.YES, now) == Plan(False, now + PATIENCE)
-    assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Turn.YES, now) == Plan(True, NEXT)
+    assert decide(SINCE, None, SCHEDULE, Duty.YES, now) == Plan(False, NEXT)
+    assert decide(BEFORE, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(AHEAD, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(BEFORE, None, SCHEDULE, Duty.NO, now) == Plan(False, now + GRACE_PERIOD)
+    assert decide(BEFORE, now - timedelta(minutes=1), SCHEDULE, Duty.YES, now) == Plan(False, now + GRACE_PERIOD)
+    assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
 
 
 def test_the_primary_waits_for_a_replica_and_then_does_it() -> None:
     soon, late = LAST + timedelta(minutes=5), LAST + timedelta(minutes=16)
-    assert not decide(BEFORE, None, SCHEDULE, Turn.IF_NOBODY_ELSE_DOES, soon).make
-    assert decide(BEFORE, None, SCHEDULE, Turn.IF_NOBODY_ELSE_DOES, late).make
+    assert not decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, soon).make
+    assert decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, late).make
 
 
 @pytest.mark.parametrize(
@@ -86,10 +86,10 @@ def test_settings_that_cannot_be_used_delete_nothing_and_stop_no_backup() -> Non
 
 
 def test_the_first_backup_is_the_primarys() -> None:
-    turns = {name: turn_of(name, CLUSTER, None, first=True) for name in "abcd"}
-    assert turns == {"a": Turn.YES, "b": Turn.NO, "c": Turn.NO, "d": Turn.NO}
-    assert turn_of("a", CLUSTER, None, first=False) is Turn.IF_NOBODY_ELSE_DOES
-    assert turn_of("a", CLUSTER, "true", first=False) is Turn.NO
+    turns = {name: duty_of(name, CLUSTER, None, first=True) for name in "abcd"}
+    assert turns == {"a": Duty.YES, "b": Duty.NO, "c": Duty.NO, "d": Duty.NO}
+    assert duty_of("a", CLUSTER, None, first=False) is Duty.FALLBACK
+    assert duty_of("a", CLUSTER, "true", first=False) is Duty.NO
 
 
 def test_a_replica_comes_from_the_archive_where_that_is_cheaper() -> None:
@@ -113,16 +113,16 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
     monkeypatch.setenv(connection.PATRONI_YML, str(file))
     archive_status.request_backup(["first"])
     assert archive_status.read(data) == {"wanted": True, "requested": "first"}
-    archive_status.note_backups(data, SINCE, "first")
+    archive_status.record_backups(data, SINCE, "first")
     facts = archive_status.read(data)
     assert (facts["answered"], "wanted" in facts) == ("first", False)
     archive_status.request_backup(["first"])
     assert archive_status.requested(data) == ""
 
     archive_status.request_backup(["second"])
-    archive_status.note_backups(data, SINCE)
+    archive_status.record_backups(data, SINCE)
     assert archive_status.requested(data) == "second", "a scheduled backup had begun before"
-    archive_status.note_failure(data, "no room", "second")
+    archive_status.record_failure(data, "no room", "second")
     facts = archive_status.read(data)
     assert (facts["answered"], facts["unsaved"], "wanted" in facts) == ("second", "no room", False)
     archive_status.request_backup([])
@@ -131,14 +131,14 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
 
 def test_a_full_backup_in_place_of_an_increment_says_why(tmp_path: Path) -> None:
     full = replace(SINCE.backups[-1], no_increment="summarize_wal is off")
-    archive_status.note_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
+    archive_status.record_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
     assert archive_status.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
 
 
 def test_what_was_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     """WAL is missing between the two backups."""
     backups = [full_backup(20), full_backup(40)]
-    archive_status.note_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
+    archive_status.record_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
     facts = archive_status.read(tmp_path / "data")
     assert facts["since"] == backups[0].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
     ((_, end),) = facts["gaps"]

@@ -25,7 +25,7 @@ TRAPS = (
 )
 
 
-def test_only_what_is_out_of_order_is_built_anew(pods: Pods) -> None:
+def test_only_what_is_out_of_order_is_rebuilt(pods: Pods) -> None:
     """The wrong one is made as ``C`` sorts it, where capitals come first, and then said to be English."""
     pod = pods.make("words-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
     pod.start()

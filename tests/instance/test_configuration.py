@@ -67,7 +67,7 @@ def test_no_secret_in_repr() -> None:
     assert "secret-key" not in repr(parse(B))
 
 
-def test_the_data_folder_decides_the_version() -> None:
+def test_the_data_directory_decides_the_version() -> None:
     assert patroni(A, data_version="15")["postgresql"]["bin_dir"] == "/usr/lib/postgresql/15/bin"
     with_bin_dir = {**A, "SPILO_CONFIGURATION": '{"postgresql": {"bin_dir": "/usr/lib/postgresql/16/bin"}}'}
     assert patroni(with_bin_dir)["postgresql"]["bin_dir"] == "/usr/lib/postgresql/16/bin"
@@ -104,7 +104,7 @@ def test_missing_libraries_are_dropped_unless_the_user_asks_for_them() -> None:
     ("major", "minor", "summaries"),
     [("16", 14, None), ("17", 10, "off"), ("17", 11, "on"), ("18", 4, "off"), ("18", 5, "on"), ("19", 0, "on")],
 )
-def test_a_server_that_can_wait_for_ever_for_its_summaries_makes_none(
+def test_a_server_that_can_wait_forever_for_its_summaries_makes_none(
     major: str, minor: int, summaries: str | None
 ) -> None:
     installed = {major: Installation(f"/usr/lib/postgresql/{major}/bin", environments.LIBRARIES, pam=True, minor=minor)}

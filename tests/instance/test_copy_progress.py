@@ -11,7 +11,7 @@ from pgherd_instance.data import basebackup, copy_progress
 
 def test_a_member_tells_how_far_a_copy_is_until_it_ends(tmp_path: Path) -> None:
     data = tmp_path / "data"
-    with copy_progress.told(data, "restoring base_1"):
+    with copy_progress.reporting(data, "restoring base_1"):
         assert copy_progress.read(data) == "restoring base_1"
         say("restoring base_1: 20 %")
         assert copy_progress.read(data) == "restoring base_1: 20 %"

@@ -47,15 +47,15 @@ def test_a_replica_that_died_after_its_exchange_keeps_no_links(place: Place) -> 
     assert (place.data / "name").read_text() == origin.name
 
 
-def test_an_upgraded_primary_serves_though_there_is_no_room_for_its_snapshot(place: Place) -> None:
+def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(place: Place) -> None:
     """Replicas copy everything then."""
     fill(place.data)
     (fill(place.new) / "catalogue").write_bytes(bytes(1 << 20))
-    place.folder.mkdir()
+    place.directory.mkdir()
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 16, limits[1]))
     try:
         snapshot.make(place, Journal(Phase.LINKED, "17", "18"))
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
-    assert not any(place.folder.iterdir())
+    assert not any(place.directory.iterdir())

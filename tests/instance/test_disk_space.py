@@ -20,7 +20,7 @@ GIGABYTES = 1000 * MEBIBYTE
 
 
 @pytest.mark.parametrize(
-    ("size", "free", "refuses", "still_refuses", "ends_writers"),
+    ("size", "free", "refuses", "still_refuses", "terminates_writers"),
     [
         (10, 0.51, False, True, False),
         (10, 0.49, True, True, False),
@@ -31,13 +31,15 @@ GIGABYTES = 1000 * MEBIBYTE
         (1000, 2.1, False, False, False),
     ],
 )
-def test_when_writes_stop(size: float, free: float, refuses: bool, still_refuses: bool, ends_writers: bool) -> None:
+def test_when_writes_stop(
+    size: float, free: float, refuses: bool, still_refuses: bool, terminates_writers: bool
+) -> None:
     volume = Volume(int(size * GIGABYTES), int(free * GIGABYTES))
     assert volume.refuses_writes(already=False) == refuses
     assert volume.refuses_writes(already=True) == still_refuses
-    assert volume.ends_writers == ends_writers
-    assert volume.takes(0) != still_refuses
-    assert not volume.takes(volume.free), "data beside the present ones never take what these need to go on"
+    assert volume.terminates_writers == terminates_writers
+    assert volume.has_space_for(0) != still_refuses
+    assert not volume.has_space_for(volume.free), "data beside the present ones never take what these need to go on"
 
 
 def test_when_it_will_be_full_is_foreseen_and_rounded() -> None:

@@ -12,7 +12,7 @@ from instance.test_pods import two_members
 pytestmark = pytest.mark.cluster
 
 
-def test_a_primary_that_is_stopped_while_nobody_streams(pods: Pods) -> None:
+def test_a_primary_that_is_stopped_while_no_replica_streams(pods: Pods) -> None:
     primary, replica = two_members(pods, "stopped", 18, KUBERNETES_USE_CONFIGMAPS="true")
     primary.sql("ALTER ROLE standby NOLOGIN", "SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
     wait("the replica does not stream", lambda: not replica.is_streaming(), replica)

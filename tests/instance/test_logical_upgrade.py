@@ -100,10 +100,10 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
 def test_data_stay_while_the_store_names_none(tmp_path: Path) -> None:
     """A copy that is not whole has no identifier either, and must not take the place of the data."""
     place = Place(tmp_path / "data", tmp_path, Role("postgres", ""))
-    for folder in (place.data, place.kept("18"), place.folder):
+    for folder in (place.data, place.kept("18"), place.directory):
         folder.mkdir()
     (place.data / "rows").touch()
-    (place.folder / COPY).write_text("data_18")
+    (place.directory / COPY).write_text("data_18")
     assert not takes_copy(place, "", "7")
     assert (place.data / "rows").exists()
 

@@ -95,7 +95,7 @@ def test_paths_are_the_contracts_or_below_the_root() -> None:
     assert deep.sockets(5432) != Paths(root=Path("/", *["another-name"] * 10)).sockets(5432)
 
 
-def test_a_socket_folder_of_somebody_else_is_not_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_socket_directory_of_another_user_is_not_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     environment = pod(tmp_path.joinpath(*["a-long-name"] * 10))
     sockets = environment.paths.sockets(5432)
@@ -104,18 +104,18 @@ def test_a_socket_folder_of_somebody_else_is_not_used(tmp_path: Path, monkeypatc
     sockets.parent.mkdir()
     sockets.symlink_to(trap)
     with pytest.raises(ConfigurationError, match="belongs to another user"):
-        layout.make_socket_folder(environment)
+        layout.create_socket_directory(environment)
     sockets.unlink()
     promised = environment.paths.run_dir / "postgresql"
     promised.mkdir(parents=True)
-    layout.make_socket_folder(environment)
+    layout.create_socket_directory(environment)
     assert promised.readlink() == sockets
     assert stat.S_IMODE(sockets.stat().st_mode) == 0o700
 
 
 def test_files_of_a_pod(tmp_path: Path) -> None:
     environment = pod(tmp_path / "pod")
-    layout.make_folders(environment)
+    layout.create_directories(environment)
     file = layout.write_patroni_yml(environment, configure(environment, machine()).patroni)
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     assert stat.S_IMODE(environment.paths.data.stat().st_mode) == 0o700
@@ -126,7 +126,7 @@ def test_files_of_a_pod(tmp_path: Path) -> None:
     layout.write_scripts(environment.paths.scripts)
     assert os.access(environment.paths.scripts / "post_init.sh", os.X_OK)
     # As at the next start of the container.
-    layout.make_folders(environment)
+    layout.create_directories(environment)
     layout.write_patroni_yml(environment, {"scope": "other"})
     assert (home / "postgres.yml").read_text() == "scope: other\n"
 
@@ -182,14 +182,14 @@ def test_patroni_sees_a_white_list() -> None:
     assert "KUBERNETES_SERVICE_HOST" not in with_kubeconfig
 
 
-def test_data_of_another_user_is_refused_with_the_cure(tmp_path: Path) -> None:
+def test_data_of_another_user_is_refused_with_a_fix(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root to give a folder away")
     data = tmp_path / "data"
     data.mkdir()
     os.chown(data, 4711, 4711)
     with pytest.raises(ConfigurationError, match=r"belongs to user 4711.*Set spiloRunAsUser to 4711"):
-        layout.make_folders(
+        layout.create_directories(
             parse(
                 {
                     **A,

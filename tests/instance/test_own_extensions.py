@@ -12,7 +12,7 @@ from postgresql_server import running_server
 INSTALLED = "SELECT extname FROM pg_extension WHERE extname IN ('pg_stat_statements', 'file_fdw', 'amcheck') ORDER BY 1"
 
 
-def test_only_what_the_pod_made_and_nobody_uses_goes(tmp_path: Path) -> None:
+def test_only_unused_extensions_of_the_pod_are_dropped(tmp_path: Path) -> None:
     """An empty folder stands for a version without any extension."""
     (tmp_path / "plpgsql.control").touch()
     with running_server(18, {"shared_preload_libraries": "pg_stat_statements"}) as server:

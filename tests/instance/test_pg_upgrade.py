@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from subprocess import CompletedProcess
 
-from pgherd_instance.upgrade.pg_upgrade import complaint
+from pgherd_instance.upgrade.pg_upgrade import error_message
 
 REFUSAL = """Performing Consistency Checks on Old Live Server
 ------------------------------------------------
@@ -21,7 +21,7 @@ Failure, exiting
 def test_only_the_refusal_is_told_with_what_its_file_says(tmp_path: Path) -> None:
     file = tmp_path / "tables_using_reg.txt"
     file.write_text("In database: postgres\n  public.odd.f\n")
-    told = complaint(CompletedProcess([], 1, REFUSAL.format(file=file), ""))
+    told = error_message(CompletedProcess([], 1, REFUSAL.format(file=file), ""))
     assert told == (
         "pg_upgrade: Checking data type usage: failed check: reg* data types "
         f"A list of the problem columns is in the file: {file} In database: postgres public.odd.f"

@@ -187,7 +187,7 @@ def _conninfo(pod: Pod) -> str:
     return f"host={pod.root}/run/postgresql port=5432 user=postgres dbname=postgres"
 
 
-def test_the_api_is_away_during_a_bootstrap(pods: Pods) -> None:
+def test_the_api_is_unreachable_during_a_bootstrap(pods: Pods) -> None:
     """Patroni takes the new database for a primary that must step down, unless it is told better."""
     pod = pods.make("early-0", 18)
     pod.start()
@@ -238,7 +238,7 @@ def patroni_process(pod: Pod) -> int:
     return next(int(pid) for pid in children if b"patroni\0" in Path(f"/proc/{pid}/cmdline").read_bytes())
 
 
-def test_a_deep_folder_a_changed_certificate_and_settings_of_the_user(pods: Pods) -> None:
+def test_a_deep_directory_a_changed_certificate_and_settings_of_the_user(pods: Pods) -> None:
     modes = {"synchronous_mode": True, "failsafe_mode": True}
     user = {
         "postgresql": {"pg_hba": ["hostssl all all 0.0.0.0/0 scram-sha-256"]},

@@ -209,7 +209,7 @@ def test_a_transaction_that_goes_on_is_told_and_not_cut(pooler: int) -> None:
         assert busy.execute("SELECT 5").fetchone() == (5,)
 
 
-def test_nobody_else_closes_it(pooler: int) -> None:
+def test_unauthorized_requests_do_not_close_it(pooler: int) -> None:
     assert ask("/pause?seconds=60", password="guessed") == "401"
     nonce = urllib.request.urlopen(f"http://{HOST}:{PORT}", timeout=60).read().decode().strip()
     assert ask("/resume", nonce=nonce) == "open"

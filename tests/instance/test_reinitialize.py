@@ -79,7 +79,7 @@ def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
             subprocess.run(["umount", "--lazy", str(folder)], check=True)
 
 
-def test_a_folder_that_pg_rewind_cannot_mend(pods: Pods) -> None:
+def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
     """The required WAL is gone, as after a long outage. The data is kept until a copy of the leader fits."""
     first, second = (pods.make(f"torn-{number}", 18, KUBERNETES_USE_CONFIGMAPS="true") for number in (0, 1))
     volume = first.root / "home/postgres/pgdata"

@@ -12,7 +12,7 @@ from instance.pods import Pod, Pods, wait
 from instance.test_upgrade import dying, everything, report, restarted
 from pgarchive.archive import backups, look, open_archive
 from pgarchive.choose import all_windows
-from pgherd_instance.config.wal_environment import FOLDER
+from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 
 pytestmark = [pytest.mark.cluster]
 
@@ -31,7 +31,7 @@ def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[s
     for pod in made:
         pod.start()
         wait(f"{made[0].name} leads", made[0].is_primary, made[0])
-    place = {"WALG_FILE_PREFIX": f"{variables[FOLDER]}/spilo/{scope}/wal/{MAJOR}"}
+    place = {"WALG_FILE_PREFIX": f"{variables[BUCKETS_DIRECTORY]}/spilo/{scope}/wal/{MAJOR}"}
     wait("there is a backup", lambda: Path(place["WALG_FILE_PREFIX"]).is_dir() and backups(open_archive(place)), *made)
     for pod in made[1:]:
         wait(f"{pod.name} streams", pod.is_streaming, pod)

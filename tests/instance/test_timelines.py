@@ -58,7 +58,7 @@ def test_a_cluster_restored_from_its_own_archive_goes_on_there(tmp_path: Path, m
 
 
 @pytest.mark.cluster
-def test_a_new_cluster_in_the_folder_of_a_deleted_one(pods: Pods) -> None:
+def test_a_new_cluster_in_the_directory_of_a_deleted_one(pods: Pods) -> None:
     """It starts again, its WAL is archived, and it has a base backup of its own."""
     (pod,), place = archived(pods, "again", 1)
 

@@ -52,7 +52,7 @@ def test_the_token_of_an_employee_opens_the_door(provider: Provider) -> None:
         ("", TOKEN, "no name or no token was given"),
     ],
 )
-def test_nobody_else_comes_in(provider: Provider, user: str, token: str, reason: str) -> None:
+def test_other_logins_are_rejected(provider: Provider, user: str, token: str, reason: str) -> None:
     admitted, log = login(user, token, provider.configuration, provider.authorities)
     assert not admitted
     assert log == f"login of role {user!r} by token refused: {reason}\n"

@@ -37,7 +37,7 @@ def test_a_replica_whose_wal_was_removed_meanwhile(pods: Pods) -> None:
 
 
 @pytest.mark.parametrize("what", [pytest.param("everything", marks=pytest.mark.long), "the control file"])
-def test_a_replica_with_a_torn_data_folder(pods: Pods, what: str) -> None:
+def test_a_replica_with_a_torn_data_directory(pods: Pods, what: str) -> None:
     first, second = two_members(pods, f"torn{what[:4].strip()}", 18)
     first.sql("CREATE TABLE rows AS SELECT 1 AS id")
     second.end()
@@ -51,7 +51,7 @@ def test_a_replica_with_a_torn_data_folder(pods: Pods, what: str) -> None:
 
 
 @pytest.mark.long
-def test_a_copy_that_ended_half_way_and_a_slot_that_nobody_uses(pods: Pods) -> None:
+def test_an_interrupted_copy_and_an_unused_slot(pods: Pods) -> None:
     """A member dies during its initial copy and starts over. A leftover slot retains no WAL."""
     first, second = (pods.make(f"halfway-{number}", 18) for number in (0, 1))
     first.start()

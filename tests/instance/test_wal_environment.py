@@ -10,7 +10,7 @@ import pytest
 from instance.environments import A, B, C
 from pgarchive.environment import read
 from pgherd_instance.config.environment import parse
-from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, folder, has_folder, variables, write
+from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, folder, has_directory, variables, write
 
 HERE = {"PGHERD_BUCKETS": "/srv", "WAL_BUCKET_SCOPE_PREFIX": ""}
 
@@ -142,7 +142,7 @@ def test_a_key_of_kms_is_used() -> None:
     assert found(WAL_S3_BUCKET="b", WALG_S3_SSE_KMS_ID="arn")["WALG_S3_SSE"] == "aws:kms"
 
 
-def test_the_folder_holds_exactly_the_variables_and_is_private(tmp_path: Path) -> None:
+def test_the_directory_holds_exactly_the_variables_and_is_private(tmp_path: Path) -> None:
     place = tmp_path / "etc" / "env"
     write(place, {"A": "1", "GONE": "x"})
     write(place, {"A": "2", "B": "3"})
@@ -158,8 +158,8 @@ def test_a_key_of_several_lines_arrives_whole(tmp_path: Path) -> None:
     assert read(tmp_path)["WALG_PGP_KEY"].replace("\\n", "\n") == key
 
 
-def test_a_version_that_the_cluster_never_had_has_no_folder(tmp_path: Path) -> None:
+def test_a_version_that_the_cluster_never_had_has_no_directory(tmp_path: Path) -> None:
     (tmp_path / "wal/18").mkdir(parents=True)
     there, missing, unmounted = ({"WALG_FILE_PREFIX": str(tmp_path / each)} for each in ("wal/18", "wal/17", "gone/18"))
-    assert [has_folder(variables) for variables in (there, missing, unmounted)] == [True, False, True]
-    assert has_folder({"WALG_S3_PREFIX": "s3://backups/wal/17"})
+    assert [has_directory(variables) for variables in (there, missing, unmounted)] == [True, False, True]
+    assert has_directory({"WALG_S3_PREFIX": "s3://backups/wal/17"})

@@ -64,8 +64,8 @@ def read(data: Path) -> dict[str, Any]:
     noted = trouble.read(data)
     renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
     request = requested(data)
-    wanted = bool(request) or (data.parent / STATE / BACKUP_WANTED).exists()
-    facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": wanted, "requested": request, "off": switched_off}
+    pending = bool(request) or (data.parent / STATE / BACKUP_WANTED).exists()
+    facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": pending, "requested": request, "off": switched_off}
     return {**_backups(data), **{key: value for key, value in facts.items() if value}}
 
 
@@ -77,7 +77,7 @@ def _backups(data: Path) -> dict[str, Any]:
     return facts if isinstance(facts, dict) else {}
 
 
-def note_backups(data: Path, contents: Contents, request: str = "", settings: str = "") -> None:
+def record_backups(data: Path, contents: Contents, request: str = "", settings: str = "") -> None:
     """Record the current contents of the archive, and mark ``request`` as answered."""
     possible = all_windows(contents)
     facts = _answered(data, request) | ({"settings": settings} if settings else {})
@@ -85,14 +85,14 @@ def note_backups(data: Path, contents: Contents, request: str = "", settings: st
         newest = max(contents.backups, key=lambda backup: backup.finished)
         facts |= {"backup": newest.finished.strftime(_TIME)}
         facts |= {"since": possible[0].start.strftime(_TIME)} if possible else {}
-        gaps = [(former.end, later.start) for former, later in pairwise(possible) if former.end < later.start]
+        gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
         facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps[-GAPS:]]} if gaps else {}
         facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
     _write(data, facts)
     _forget(data, request)
 
 
-def note_failure(data: Path, problem: object, request: str = "") -> None:
+def record_failure(data: Path, problem: object, request: str = "") -> None:
     """Record a failed base backup. A request counts as answered: the user decides whether to retry."""
     failure = {"unsaved": str(problem), "tried": datetime.now(UTC).strftime(_TIME)}
     _write(data, {**_backups(data), **failure, **_answered(data, request)})
@@ -124,7 +124,7 @@ def _text(data: Path, name: str) -> str:
 
 
 @contextmanager
-def telling_progress(data: Path) -> Iterator[None]:
+def reporting_progress(data: Path) -> Iterator[None]:
     """Publish the progress of the backup that runs in this block."""
     file = data.parent / STATE / PROGRESS
 

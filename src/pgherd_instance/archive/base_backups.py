@@ -42,20 +42,20 @@ from pgherd_instance.server import connection
 
 logger = logging.getLogger(__name__)
 
-PATIENCE = timedelta(minutes=15)
+GRACE_PERIOD = timedelta(minutes=15)
 """Time that the primary waits for a replica to start. A backup that uploads nothing for this long is abandoned."""
 SOON = timedelta(minutes=1)
-LAG = 64 << 20
+MAX_LAG = 64 << 20
 """Maximum lag of a replica that takes a backup, in bytes."""
 REPLICAS = ("replica", "sync_standby", "quorum_standby")
 LEADERS = ("leader", "standby_leader")
 
 
-class Turn(Enum):
+class Duty(Enum):
     """A member's responsibility for the next backup."""
 
     YES = "yes"
-    IF_NOBODY_ELSE_DOES = "as fallback"
+    FALLBACK = "as fallback"
     NO = "no"
 
 
@@ -64,7 +64,7 @@ class Plan:
     """The decision to take a backup now or not, and the time of the next check."""
 
     make: bool
-    look_again: datetime
+    next_check: datetime
 
 
 @dataclass(frozen=True)
@@ -94,20 +94,20 @@ def main(arguments: Sequence[str]) -> int:
         except BlockingIOError:
             logger.info("a base backup is already running")
             return 0
-        look_again, status = datetime.now(UTC) + PATIENCE, 1
+        next_check, status = datetime.now(UTC) + GRACE_PERIOD, 1
         data = connection.data()
         request = archive_status.requested(data)
         try:
-            look_again = run(environment.enter(options.environment), now=options.now, request=request)
+            next_check = run(environment.enter(options.environment), now=options.now, request=request)
             status = 0
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
-            archive_status.note_failure(data, error, request)
+            archive_status.record_failure(data, error, request)
         if archive_status.requested(data) or (status == 0 and (data.parent / WANTED).exists()):
             # A request that arrived during this backup needs another one.
-            look_again = datetime.now(UTC)
+            next_check = datetime.now(UTC)
         if options.next:
-            options.next.write_text(str(int(look_again.timestamp())))
+            options.next.write_text(str(int(next_check.timestamp())))
         return status
 
 
@@ -120,29 +120,29 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     archive = open_archive(variables)
     settings = settings_of(variables)
     contents = look(archive)
-    turn = turn_of(
+    duty = duty_of(
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
     )
-    plan = decide(contents, _last_write(archive), settings.schedule, turn, datetime.now(UTC))
-    wanted = connection.data().parent / WANTED
-    at_once, began = now or bool(request) or wanted.exists(), time.time()
+    plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
+    marker = connection.data().parent / WANTED
+    at_once, began = now or bool(request) or marker.exists(), time.time()
     if plan.make or at_once:
         try:
-            with archive_status.telling_progress(connection.data()):
+            with archive_status.reporting_progress(connection.data()):
                 make(archive, variables, members, full=at_once)
         except NotArchived:
             # The backup is stored. Another one would also have to wait for its WAL.
-            wanted.unlink(missing_ok=True)
+            marker.unlink(missing_ok=True)
             raise
         with suppress(FileNotFoundError):
             # This backup does not cover WAL that was lost after it began.
-            if wanted.stat().st_mtime <= began:
-                wanted.unlink()
+            if marker.stat().st_mtime <= began:
+                marker.unlink()
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         expire(archive, settings.retained)
         contents = look(archive)
-    archive_status.note_backups(connection.data(), contents, request, settings.problem)
-    return plan.look_again
+    archive_status.record_backups(connection.data(), contents, request, settings.problem)
+    return plan.next_check
 
 
 def require_archive_mode() -> None:
@@ -165,13 +165,13 @@ def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mappi
     local = connection.local()
     leader = next((member for member in members if member["role"] in LEADERS), None)
     primary = make_conninfo(**{**local, "host": leader["host"], "port": str(leader["port"])}) if leader else ""
-    wanted = replace(
+    policy = replace(
         backup.policy_of(variables),
         primary=primary,
         replication=tuple(make_conninfo(**login) for login in connection.replication()),
     )
     backup.back_up(
-        archive, connection.data(), make_conninfo(**local), replace(wanted, increments=0) if full else wanted
+        archive, connection.data(), make_conninfo(**local), replace(policy, increments=0) if full else policy
     )
 
 
@@ -179,9 +179,9 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
     """Parse the settings. An invalid value is logged; it neither deletes nor prevents a backup."""
     problems, schedule, retained = [], numbers.USUAL_SCHEDULE, None
     try:
-        wanted = numbers.schedule(variables)
-        CronSim(wanted, datetime.now(UTC))
-        schedule = wanted
+        desired = numbers.schedule(variables)
+        CronSim(desired, datetime.now(UTC))
+        schedule = desired
     except ConfigurationError as error:
         problems.append(f"{error}. Until then {schedule} is used")
     except CronSimError as error:
@@ -212,28 +212,28 @@ def expire(archive: Archive, number: int | None) -> None:
         logger.error("cannot delete expired backups: %s", error)
 
 
-def decide(contents: Contents, last_write: datetime | None, schedule: str, turn: Turn, now: datetime) -> Plan:
+def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:
     """Decide if a backup is due. ``last_write`` is the time of the last upload of an unfinished backup."""
     due, following = next(CronSim(schedule, now, reverse=True)), next(CronSim(schedule, now))
     # Ignore backups dated in the future. A wrong clock must not suspend backups until that date.
-    if any(due <= backup.started <= now + PATIENCE for backup in contents.backups):
+    if any(due <= backup.started <= now + GRACE_PERIOD for backup in contents.backups):
         return Plan(False, following)
-    is_being_made = last_write is not None and now - last_write < PATIENCE
-    if not is_being_made and (turn is Turn.YES or (turn is Turn.IF_NOBODY_ELSE_DOES and now - due > PATIENCE)):
+    is_running = last_write is not None and now - last_write < GRACE_PERIOD
+    if not is_running and (duty is Duty.YES or (duty is Duty.FALLBACK and now - due > GRACE_PERIOD)):
         return Plan(True, following)
-    return Plan(False, min(following, now + (PATIENCE if contents.backups else SOON)))
+    return Plan(False, min(following, now + (GRACE_PERIOD if contents.backups else SOON)))
 
 
-def turn_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str | None, *, first: bool) -> Turn:
+def duty_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str | None, *, first: bool) -> Duty:
     """Return the responsibility of member ``name``.
 
     ``first`` means that the archive has no backup yet. The primary takes that one, because replicas may come much
     later.
     """
-    leads = any(member["name"] == name and member["role"] in LEADERS for member in members)
+    is_leader = any(member["name"] == name and member["role"] in LEADERS for member in members)
     if first or choose_member(members, from_replica) == name:
-        return Turn.YES if leads or not first else Turn.NO
-    return Turn.IF_NOBODY_ELSE_DOES if leads and not is_on(from_replica or "") else Turn.NO
+        return Duty.YES if is_leader or not first else Duty.NO
+    return Duty.FALLBACK if is_leader and not is_on(from_replica or "") else Duty.NO
 
 
 def choose_member(members: Sequence[Mapping[str, Any]], from_replica: str | None) -> str:
@@ -244,7 +244,7 @@ def choose_member(members: Sequence[Mapping[str, Any]], from_replica: str | None
     replicas = [
         (member["role"] != "replica", member["name"])
         for member in members
-        if member["role"] in REPLICAS and member.get("state") == "streaming" and _lag(member) <= LAG
+        if member["role"] in REPLICAS and member.get("state") == "streaming" and _lag(member) <= MAX_LAG
     ]
     leader = next((member["name"] for member in members if member["role"] in LEADERS), "")
     if from_replica is not None and not is_on(from_replica):
@@ -275,7 +275,7 @@ def cluster_members() -> Sequence[Mapping[str, Any]]:
 def _last_write(archive: Archive) -> datetime | None:
     """Return the time of the last upload of an unfinished backup, or None."""
     finished = {stored.name for stored in archive.store.folder(BACKUP_FOLDER).objects}
-    folders = archive.store.folder(BACKUP_FOLDER).folders
-    unfinished = [folder for folder in folders if f"{folder}{SENTINEL_SUFFIX}" not in finished]
-    times = [stored.modified for folder in unfinished for stored in archive.store.tree(folder)]
+    directories = archive.store.folder(BACKUP_FOLDER).folders
+    unfinished = [directory for directory in directories if f"{directory}{SENTINEL_SUFFIX}" not in finished]
+    times = [stored.modified for directory in unfinished for stored in archive.store.tree(directory)]
     return max(times, default=None)

@@ -28,7 +28,7 @@ _TABLES = """
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p'
     ORDER BY 1, 2"""
-WORDS = 600
+MAX_OUTPUT = 600
 """Maximum number of characters kept from a tool's error output."""
 
 
@@ -67,7 +67,7 @@ def examine(programs: Path, socket: str, superuser: str) -> Count:
 def _run(program: Path, *arguments: str) -> None:
     done = subprocess.run([str(program), *arguments], check=False, capture_output=True, text=True, errors="replace")
     if done.returncode:
-        complaint = " ".join(f"{done.stdout} {done.stderr}".split())[:WORDS]
+        complaint = " ".join(f"{done.stdout} {done.stderr}".split())[:MAX_OUTPUT]
         raise Unsound(f"{program.name}: {complaint or f'status {done.returncode}'}")
 
 
@@ -83,11 +83,11 @@ def _tables(socket: str, superuser: str, database: str) -> Iterator[int]:
     Either alone is normal: VACUUM truncates tables, and rows may have been deleted since they were counted.
     """
     with _connect(socket, superuser, database) as connection:
-        for schema, table, noted, is_shorter in connection.execute(_TABLES).fetchall():
+        for schema, table, estimate, is_shorter in connection.execute(_TABLES).fetchall():
             row = connection.execute(SQL("SELECT count(*) FROM ONLY {}").format(Identifier(schema, table))).fetchone()
             assert row is not None
-            if is_shorter and row[0] < noted / 2:
-                raise Unsound(f"{database}: {schema}.{table} has {row[0]} rows, and the source counted {noted:.0f}")
+            if is_shorter and row[0] < estimate / 2:
+                raise Unsound(f"{database}: {schema}.{table} has {row[0]} rows, and the source counted {estimate:.0f}")
             yield int(row[0])
 
 

@@ -39,9 +39,9 @@ from pgherd_instance.main import user
 logger = logging.getLogger(__name__)
 
 COMMAND = "prove-backup"
-ON_ITS_WAY = 60.0
+WAL_TIMEOUT = 60.0
 """Seconds to wait for the WAL of a very recent backup to reach the archive."""
-SPARE = 1.2
+SPACE_FACTOR = 1.2
 """Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
 
 
@@ -64,7 +64,7 @@ def main(_: Sequence[str]) -> int:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     environment = parse(with_secret_files(os.environ))
     if os.geteuid() == 0 and environment.paths.root is None:
-        user.leave_root(environment.paths, COMMAND)
+        user.drop_root(environment.paths, COMMAND)
     user.ensure()
     try:
         source = _newest(environment)
@@ -90,7 +90,7 @@ def _newest(environment: Environment) -> Source:
     sources = []
     for major in machine.installations(environment.paths):
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
-        if variables and wal_environment.has_folder(variables):
+        if variables and wal_environment.has_directory(variables):
             archive = open_archive(variables)
             sources.append(Source(major, variables, archive, look(archive)))
     with_backups = [source for source in sources if source.contents.backups]
@@ -109,20 +109,20 @@ def prove(environment: Environment, source: Source) -> Proof:
     """
     began, problem, count = time.monotonic(), "", Count(0, 0)
     # Not the data directory: a user may run this in a member's pod.
-    folder = environment.paths.data.with_name("proof")
-    shutil.rmtree(folder, ignore_errors=True)
+    directory = environment.paths.data.with_name("proof")
+    shutil.rmtree(directory, ignore_errors=True)
     try:
-        count = _examine(environment, source, folder / "data")
+        count = _examine(environment, source, directory / "data")
     except (Unsound, NotArchived, Damaged, Missing, InstanceError) as error:
         problem = str(error)
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
     return Proof(datetime.now(UTC), round(time.monotonic() - began), problem, count.tables, count.rows)
 
 
 def _examine(environment: Environment, source: Source, data: Path) -> Count:
     newest = source.contents.backups[-1]
-    await_wal(source.archive, newest, source.contents.segment_size, ON_ITS_WAY)
+    await_wal(source.archive, newest, source.contents.segment_size, WAL_TIMEOUT)
     contents = replace(look(source.archive), backups=source.contents.backups)
     answer = moments.find(source.archive, contents, Target())
     if isinstance(answer, Impossible):
@@ -130,7 +130,7 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     choice, limit = answer
     if choice.chain[-1].name != newest.name:
         raise Unsound("a backup that it is based on is missing")
-    _require_room(choice, data)
+    _require_disk_space(choice, data)
     programs = environment.paths.bin_dir(source.major)
     places = {space.oid: _tablespaces(data) / space.oid for space in choice.chain[-1].tablespaces}
     restore.restore(source.archive, choice.chain, data, restore.Options(places=places, sync=False))
@@ -145,10 +145,10 @@ def _tablespaces(data: Path) -> Path:
     return data.with_name("tablespaces")
 
 
-def _require_room(choice: Choice, data: Path) -> None:
+def _require_disk_space(choice: Choice, data: Path) -> None:
     """Raise InstanceError if the restore does not fit on the volume."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     size = max(backup.catalog_size or backup.uncompressed_size for backup in choice.chain)
     free = shutil.disk_usage(data).free
-    if free < size * SPARE:
+    if free < size * SPACE_FACTOR:
         raise InstanceError(f"the volume has {free >> 20} MB free, too little for {size >> 20} MB of data")

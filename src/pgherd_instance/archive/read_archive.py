@@ -38,7 +38,7 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     environment = parse(with_secret_files(os.environ))
     if os.geteuid() == 0 and environment.paths.root is None:
-        user.leave_root(environment.paths, COMMAND)
+        user.drop_root(environment.paths, COMMAND)
     try:
         uids = tuple(_uids(environment)) if options.deleted else (environment.variables.get(UID, "").strip("/"),)
         found = [content for uid in uids for content in _contents(environment, uid)]
@@ -64,7 +64,7 @@ def _contents(environment: Environment, uid: str) -> Iterator[Mapping[str, Any]]
             raise InstanceError("no archive is configured")
         # One prefix may serve all versions.
         place = str(open_store(variables))
-        if place in seen or not wal_environment.has_folder(variables):
+        if place in seen or not wal_environment.has_directory(variables):
             continue
         seen.add(place)
         archive = open_archive(variables)
@@ -81,7 +81,7 @@ def _uids(environment: Environment) -> Iterator[str]:
     if not found:
         raise InstanceError("cannot list by uid: all clusters of this name share one archive location")
     above_all = {**variables, name: above}
-    if not wal_environment.has_folder(above_all):
+    if not wal_environment.has_directory(above_all):
         return
-    for folder in open_store(above_all).folder("").folders:
-        yield folder.strip("/")
+    for directory in open_store(above_all).folder("").folders:
+        yield directory.strip("/")

@@ -31,14 +31,14 @@ SETTINGS = (
 # Extension → SQL file with the objects that depend on it.
 IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
 # Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
-IN_THE_WAY = {
+DROP_BEFORE_UPDATE = {
     "pg_stat_statements": (
         sql.SQL("DROP EXTENSION IF EXISTS pg_stat_kcache"),
         sql.SQL("DROP VIEW IF EXISTS metric_helpers.pg_stat_statements"),
         sql.SQL("DROP FUNCTION IF EXISTS metric_helpers.pg_stat_statements(boolean)"),
     )
 }
-STRANGERS = """
+FOREIGN_OWNERS = """
 SELECT nspname, rolname FROM pg_catalog.pg_namespace JOIN pg_catalog.pg_roles AS r ON r.oid = nspowner
 WHERE nspname IN ('metric_helpers', 'user_management') AND NOT rolsuper
 """
@@ -56,7 +56,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         run(human_role, conninfo)
     except psycopg.Error as error:
-        raise InstanceError(f"post-init: {_said(error)}") from None
+        raise InstanceError(f"post-init: {_message(error)}") from None
     backup_timer.wake()
     return 0
 
@@ -78,7 +78,7 @@ def run(human_role: str, conninfo: str) -> None:
                 with _connect(make_conninfo(conninfo, dbname=str(database))) as database_connection:
                     _in_database(database_connection, human_role)
             except psycopg.Error as error:
-                failed.append(f"{database}: {_said(error)}")
+                failed.append(f"{database}: {_message(error)}")
     if failed:
         raise InstanceError(f"post-init: incomplete in database {'; '.join(failed)}")
 
@@ -125,13 +125,13 @@ def _owns_its_schemas(server: Connection) -> bool:
 
     Our functions run as superuser and call each other. The schema's owner could replace one and become superuser.
     """
-    strangers = server.execute(STRANGERS).fetchall()
-    for schema, role in strangers:
+    owners = server.execute(FOREIGN_OWNERS).fetchall()
+    for schema, role in owners:
         logger.warning(
             "schema %s of database %s belongs to %s; helper objects skipped. To fix: ALTER SCHEMA %s RENAME TO …",
             schema, server.info.dbname, role, schema,
         )  # fmt: skip
-    return not strangers
+    return not owners
 
 
 def _script(server: Connection, name: str, human_role: str = "") -> None:
@@ -147,7 +147,7 @@ def _dependent(server: Connection, name: str) -> None:
         with server.transaction():
             _script(server, name)
     except psycopg.Error as error:
-        logger.warning("%s: skipped in database %s: %s", name, server.info.dbname, _said(error))
+        logger.warning("%s: skipped in database %s: %s", name, server.info.dbname, _message(error))
 
 
 def _extension(server: Connection, name: str, schema: str) -> bool:
@@ -161,7 +161,7 @@ def _extension(server: Connection, name: str, schema: str) -> bool:
             statement = sql.SQL("CREATE EXTENSION IF NOT EXISTS {} SCHEMA {}")
             server.execute(statement.format(sql.Identifier(name), sql.Identifier(schema)))
     except psycopg.Error as error:
-        logger.warning("the extension %s: skipped in database %s: %s", name, server.info.dbname, _said(error))
+        logger.warning("the extension %s: skipped in database %s: %s", name, server.info.dbname, _message(error))
         return False
     _update(server, name)
     return True
@@ -181,11 +181,11 @@ def _update(server: Connection, name: str) -> None:
         return
     try:
         with server.transaction():
-            for statement in IN_THE_WAY.get(name, ()):
+            for statement in DROP_BEFORE_UPDATE.get(name, ()):
                 server.execute(statement)
             server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
     except psycopg.Error as error:
-        logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _said(error))
+        logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _message(error))
 
 
 def _monitored(server: Connection) -> bool:
@@ -246,5 +246,5 @@ def _log_table(server: Connection, table: str) -> None:
     server.execute(sql.SQL("GRANT SELECT ON public.{} TO robot_zmon").format(view))
 
 
-def _said(error: psycopg.Error) -> str:
+def _message(error: psycopg.Error) -> str:
     return error.diag.message_primary or str(error).strip()

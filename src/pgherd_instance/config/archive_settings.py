@@ -63,8 +63,8 @@ def postgresql(environment: Environment, major: str) -> dict[str, Any]:
     if wal_environment.variables(environment, OWN, major) and not problem(environment, major):
         section["create_replica_method"] = [FROM_ARCHIVE, FROM_LEADER]
         section[FROM_ARCHIVE] = _restore(environment, OWN)
-        folder = wal_environment.folder(environment, OWN)
-        section["recovery_conf"] = {"restore_command": restore_command(socket(environment), folder)}
+        directory = wal_environment.directory(environment, OWN)
+        section["recovery_conf"] = {"restore_command": restore_command(socket(environment), directory)}
     return section
 
 
@@ -73,8 +73,8 @@ def parameters(environment: Environment, major: str, minor: int) -> dict[str, st
     found = wal_environment.variables(environment, OWN, major)
     if not found or problem(environment, major):
         return {"archive_command": "/bin/true"}
-    folder = wal_environment.folder(environment, OWN)
-    command = {"archive_command": archive_command(str(locate(found)), socket(environment), folder)}
+    directory = wal_environment.directory(environment, OWN)
+    command = {"archive_command": archive_command(str(locate(found)), socket(environment), directory)}
     # Incremental backups need summaries. Unsafe versions get an explicit "off", because a manifest may enable them.
     if int(major) >= min(SUMMARIES_SINCE):
         command["summarize_wal"] = "on" if minor >= SUMMARIES_SINCE.get(int(major), 0) else "off"
@@ -85,7 +85,7 @@ def _restore(environment: Environment, archive: str) -> Mapping[str, Any]:
     variables = environment.variables
     return {
         "command": shlex.quote(f"{environment.paths.scripts}/walg_restore.sh"),
-        "environment": str(wal_environment.folder(environment, archive)),
+        "environment": str(wal_environment.directory(environment, archive)),
         "threshold_megabytes": _number(variables, "WALE_BACKUP_THRESHOLD_MEGABYTES"),
         "threshold_backup_size_percentage": _number(variables, "WALE_BACKUP_THRESHOLD_PERCENTAGE"),
         "retries": 2,
@@ -113,7 +113,7 @@ def clone(environment: Environment) -> dict[str, Any]:
         section["connstring"] = f"host={host} port={port} user={variables.get('CLONE_USER', '')} dbname=postgres"
         section["pgpass"] = str(clone_pgpass(environment))
     else:
-        section["environment"] = str(wal_environment.folder(environment, CLONE))
+        section["environment"] = str(wal_environment.directory(environment, CLONE))
         section["recovery-target-time"] = variables.get("CLONE_TARGET_TIME", "")
         section["recovery-target-timeline"] = variables.get("CLONE_TARGET_TIMELINE") or "latest"
         section["recovery-target-inclusive"] = str(is_on(variables.get("CLONE_TARGET_INCLUSIVE", "true"))).lower()

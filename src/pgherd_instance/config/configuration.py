@@ -114,15 +114,15 @@ def choose_version(environment: Environment, machine: Machine) -> tuple[str, Ins
         "bin_dir": user_bin.removesuffix("/bin").rpartition("/")[2],
         "PGVERSION": environment.version,
     }
-    subject, wanted = next(((source, version) for source, version in sources.items() if version), ("", ""))
-    if not wanted:
+    subject, desired = next(((source, version) for source, version in sources.items() if version), ("", ""))
+    if not desired:
         newest = max(installed, key=int)
         return newest, installed[newest]
-    if wanted not in installed:
+    if desired not in installed:
         raise ConfigurationError(
-            subject, f"needs PostgreSQL {wanted}, which is not installed", f"use an installed version: {known}"
+            subject, f"needs PostgreSQL {desired}, which is not installed", f"use an installed version: {known}"
         )
-    return wanted, installed[wanted]
+    return desired, installed[desired]
 
 
 def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[str, Any]:

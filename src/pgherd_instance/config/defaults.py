@@ -45,8 +45,8 @@ EXTRAS = (
 
 def libraries(installed: frozenset[str], *, pg_mon: bool) -> tuple[list[str], list[str]]:
     """Return the default libraries in load order, split into (installed, missing)."""
-    wanted = [*BASE, *(extra.name for extra in EXTRAS if extra.preloaded), *(["pg_mon"] if pg_mon else [])]
-    return [name for name in wanted if name in installed], [name for name in wanted if name not in installed]
+    desired = [*BASE, *(extra.name for extra in EXTRAS if extra.preloaded), *(["pg_mon"] if pg_mon else [])]
+    return [name for name in desired if name in installed], [name for name in desired if name not in installed]
 
 
 def extensions() -> list[str]:

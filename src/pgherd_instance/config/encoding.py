@@ -29,16 +29,16 @@ def candidates(environment: Environment) -> list[str]:
 def initdb(environment: Environment, machine: Machine, major: int) -> tuple[list[Option], list[str]]:
     """Return (initdb options, warnings for the log)."""
     user = _user_options(environment)
-    wanted = _locale(environment, machine, major)
-    generated: list[Option] = [{"encoding": "UTF8"}, *wanted, "data-checksums"]
+    desired = _locale(environment, machine, major)
+    generated: list[Option] = [{"encoding": "UTF8"}, *desired, "data-checksums"]
     asked = [*_asked(user), *([environment.initdb_locale] if environment.initdb_locale_given else [])]
     notes = [
         f"initdb: the locale {name} is not installed, so a new cluster cannot use it; install it"
         for name in asked
         if name not in machine.locales
     ]
-    if {"locale": environment.initdb_locale} not in wanted and not any(option_name(o) == "locale" for o in user):
-        chosen = ", ".join(f"{key}={value}" for option in wanted for key, value in option.items())
+    if {"locale": environment.initdb_locale} not in desired and not any(option_name(o) == "locale" for o in user):
+        chosen = ", ".join(f"{key}={value}" for option in desired for key, value in option.items())
         notes.append(f"initdb: the locale {environment.initdb_locale} is not installed; a new cluster gets {chosen}")
     refused = [option_name(option) for option in user if option_name(option) in REFUSED]
     if refused:

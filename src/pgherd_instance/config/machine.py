@@ -92,14 +92,14 @@ def installations(paths: Paths) -> dict[str, Installation]:
     found: dict[str, Installation] = {}
     module = any(paths.real("/").glob(PAM_MODULE))
     try:
-        folders = list(paths.real("/usr/lib/postgresql").iterdir())
+        directories = list(paths.real("/usr/lib/postgresql").iterdir())
     except OSError:
         return found
-    for folder in folders:
-        bin_dir = paths.bin_dir(folder.name)
-        if re.fullmatch(r"\d+", folder.name) and (bin_dir / "postgres").exists():
+    for directory in directories:
+        bin_dir = paths.bin_dir(directory.name)
+        if re.fullmatch(r"\d+", directory.name) and (bin_dir / "postgres").exists():
             pam = module and _knows_pam(bin_dir)
-            found[folder.name] = Installation(str(bin_dir), _libraries(bin_dir), pam, _minor(bin_dir))
+            found[directory.name] = Installation(str(bin_dir), _libraries(bin_dir), pam, _minor(bin_dir))
     return found
 
 
@@ -115,7 +115,7 @@ def _minor(bin_dir: Path) -> int:
 def _libraries(bin_dir: Path) -> frozenset[str]:
     """Return library names without ``.so``. Debian keeps them in ``lib``, other builds in ``lib/postgresql``."""
     lib = bin_dir.resolve().parent / "lib"
-    return frozenset(file.stem for folder in (lib, lib / "postgresql") for file in folder.glob("*.so"))
+    return frozenset(file.stem for directory in (lib, lib / "postgresql") for file in directory.glob("*.so"))
 
 
 def _knows_pam(bin_dir: Path) -> bool:

@@ -77,8 +77,8 @@ class Paths:
 
     def sockets(self, port: int) -> Path:
         """Return the directory of PostgreSQL's Unix socket, which is always short enough."""
-        wanted = self.run_dir / "postgresql"
-        if len(os.fsencode(wanted / f"{SOCKET_NAME}{port}")) <= SOCKET_PATH_LIMIT:
-            return wanted
-        name = hashlib.sha256(os.fsencode(wanted)).hexdigest()[:12]
+        desired = self.run_dir / "postgresql"
+        if len(os.fsencode(desired / f"{SOCKET_NAME}{port}")) <= SOCKET_PATH_LIMIT:
+            return desired
+        name = hashlib.sha256(os.fsencode(desired)).hexdigest()[:12]
         return Path(tempfile.gettempdir()) / f"pgherd-{os.getuid()}" / name

@@ -26,7 +26,7 @@ from pgherd_instance.config.environment import Environment, is_on
 
 OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
 
-_HANDED_ON = re.compile(
+_PASSED_ON = re.compile(
     r"(WALG|WALE|PGARCHIVE|AWS|GCS|AZURE|S3|SWIFT|OS|GOOGLE|YC|SSH)_\w+|GPG_KEY_ID|https?_proxy|no_proxy|TOTAL_BG_UPLOADED_LIMIT"
 )
 _BUCKETS = {
@@ -39,7 +39,7 @@ _BUCKETS = {
 ON_THIS_MACHINE = "on-this-machine"
 """This bucket name stands for the directory in ``PGHERD_BUCKETS``. A cluster on one machine can thus be archived and
 cloned with the same manifests and settings as with an object store."""
-FOLDER = "PGHERD_BUCKETS"
+BUCKETS_DIRECTORY = "PGHERD_BUCKETS"
 ARCHIVED = "PGHERD_ARCHIVE"
 """``false`` disables the cluster's own archive, regardless of other variables."""
 FILES = (
@@ -60,7 +60,7 @@ _DIRECTIONS = "north|south|east|west|central|northeast|northwest|southeast|south
 _REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
 
 
-def folder(environment: Environment, archive: str) -> Path:
+def directory(environment: Environment, archive: str) -> Path:
     """Return the directory with an archive's variables. The names are Spilo's."""
     endings = {
         OWN: "env",
@@ -88,7 +88,7 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     name, prefix = location
     if archive != OWN and _is_in_own_bucket(environment, prefix, version):
         given = {**_inherited(own, given), **given}
-    found = {key: value for key, value in given.items() if _HANDED_ON.fullmatch(key) and value}
+    found = {key: value for key, value in given.items() if _PASSED_ON.fullmatch(key) and value}
     found = {key: value for key, value in found.items() if not key.endswith("_PREFIX")} | {name: prefix}
     found |= {file: str(environment.paths.real(found[file])) for file in FILES if found.get(file, "").startswith("/")}
     if name == "WALG_S3_PREFIX":
@@ -101,14 +101,14 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     return {**found, "PGPORT": str(environment.port), "WALG_LOG_DESTINATION": "stderr"}
 
 
-def has_folder(variables: Mapping[str, str]) -> bool:
+def has_directory(variables: Mapping[str, str]) -> bool:
     """Return False if the archive is on a file system and the cluster never had this major version.
 
     Object stores have no directories, so the result is True. It is also True if the parent directory is missing: the
     volume may not be mounted, and opening the archive reports that.
     """
-    folder = Path(variables.get("WALG_FILE_PREFIX", "/"))
-    return folder.is_dir() or not folder.parent.is_dir()
+    directory = Path(variables.get("WALG_FILE_PREFIX", "/"))
+    return directory.is_dir() or not directory.parent.is_dir()
 
 
 def _inherited(own: Mapping[str, str], given: Mapping[str, str]) -> Mapping[str, str]:
@@ -147,16 +147,17 @@ def _location(environment: Environment, given: Mapping[str, str], archive: str, 
         bucket = next((given[variable] for variable in buckets if given.get(variable)), "")
         scope = environment.scope if archive == OWN else given.get("SCOPE", "")
         if bucket and scope:
-            path = f"spilo/{_before(environment, given, archive)}{scope}{given.get('WAL_BUCKET_SCOPE_SUFFIX', '')}/wal"
+            suffix = given.get("WAL_BUCKET_SCOPE_SUFFIX", "")
+            path = f"spilo/{_scope_prefix(environment, given, archive)}{scope}{suffix}/wal"
             version = given.get("PGVERSION", "") if archive == CLONE else version
-            if bucket == ON_THIS_MACHINE and environment.variables.get(FOLDER):
-                return "WALG_FILE_PREFIX", f"{environment.variables[FOLDER]}/{path}/{version}"
+            if bucket == ON_THIS_MACHINE and environment.variables.get(BUCKETS_DIRECTORY):
+                return "WALG_FILE_PREFIX", f"{environment.variables[BUCKETS_DIRECTORY]}/{path}/{version}"
             return name, f"{scheme}://{bucket}/{path}/{version}"
     whole = ("WALG_FILE_PREFIX", "WALG_SSH_PREFIX")
     return next(((name, given[name]) for name in whole if given.get(name)), None)
 
 
-def _before(environment: Environment, given: Mapping[str, str], archive: str) -> str:
+def _scope_prefix(environment: Environment, given: Mapping[str, str], archive: str) -> str:
     namespace = environment.namespace if archive == OWN else ""
     return given.get("WAL_BUCKET_SCOPE_PREFIX", f"{namespace}-" if namespace not in ("", "default") else "")
 

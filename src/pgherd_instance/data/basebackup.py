@@ -33,8 +33,8 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--connstring", required=True)
     parser.add_argument("--retries", type=int, default=2)
     options, _ = parser.parse_known_args(arguments)
-    with copy_progress.told(options.datadir, "copying the leader"):
-        if not copy(new_data.unfinished(options.datadir), options.connstring, options.retries):
+    with copy_progress.reporting(options.datadir, "copying the leader"):
+        if not copy(new_data.staging(options.datadir), options.connstring, options.retries):
             return 1
     new_data.complete(options.datadir)
     return 0

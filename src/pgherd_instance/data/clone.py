@@ -51,7 +51,7 @@ def from_primary(arguments: Sequence[str]) -> int:
     copy = Copy.beginning(connection.patroni(), options.datadir)
     if (source := _server_version(options.connstring)) is not None:
         copy.require(source)
-    with copy_progress.told(options.datadir, "copying the source"):
+    with copy_progress.reporting(options.datadir, "copying the source"):
         if not basebackup.copy(copy.place.data, options.connstring, retries=2):
             return 1
     if major_of(copy.place.data) != copy.target or timelines.unused(copy.target):
@@ -83,7 +83,7 @@ def from_archive(arguments: Sequence[str]) -> int:
     """
     parser = argparse.ArgumentParser(prog="clone_with_walg.sh")
     parser.add_argument("--datadir", type=Path, required=True)
-    parser.add_argument("--environment", type=Path, required=True, help="a folder with the archive's variables")
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
     parser.add_argument("--recovery-target-time", default="")
     parser.add_argument("--recovery-target-timeline", default="latest")
     parser.add_argument("--recovery-target-inclusive", choices=("true", "false"), default="true")
@@ -104,7 +104,7 @@ def from_archive(arguments: Sequence[str]) -> int:
             if copy.place.data.exists():
                 # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
                 (copy.place.data / restoring.MARK).touch()
-            with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
+            with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
                 restoring.restore(archive, choice.chain, copy.place.data, restoring.Options())
                 progress.say(f"replaying the WAL up to {limit}")
                 source = {**without_archives(os.environ), **variables}
@@ -139,7 +139,7 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     Returns (its variables, the archive, the backups to restore, the recovery target for the server).
     """
     refusal: Impossible | None = None
-    for candidate in _folders(variables, int(connection.major())):
+    for candidate in _directories(variables, int(connection.major())):
         archive = open_archive(candidate)
         contents = look(archive)
         answer = moments.find(archive, contents, target)
@@ -152,11 +152,11 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")
 
 
-def _folders(variables: Mapping[str, str], newest: int) -> Iterator[Mapping[str, str]]:
+def _directories(variables: Mapping[str, str], newest: int) -> Iterator[Mapping[str, str]]:
     """Yield the variables for each version, newest first, unless the prefix has a version. Then yield them
     unchanged."""
     for name, prefix in variables.items():
         if name.startswith(("WALG_", "WALE_")) and name.endswith("_PREFIX") and prefix.rstrip("/").endswith("/wal"):
             versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in range(newest, OLDEST - 1, -1))
-            yield from filter(wal_environment.has_folder, versions)
+            yield from filter(wal_environment.has_directory, versions)
     yield variables

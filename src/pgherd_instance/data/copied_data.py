@@ -22,7 +22,7 @@ from pgherd_instance.data.replay import recovered, replay
 from pgherd_instance.errors import ConfigurationError, InstanceError
 from pgherd_instance.upgrade import journal, new_cluster, obstacles, own_extensions, timelines
 from pgherd_instance.upgrade.journal import Journal, Phase
-from pgherd_instance.upgrade.pg_upgrade import complaint, pg_upgrade
+from pgherd_instance.upgrade.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.upgrade.place import Place, major_of, remove, run
 
 logger = logging.getLogger(__name__)
@@ -45,7 +45,7 @@ class Copy:
     @classmethod
     def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
         """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
-        place = replace(Place.configured(patroni), data=new_data.unfinished(data))
+        place = replace(Place.configured(patroni), data=new_data.staging(data))
         remove(place.new)
         postgresql = patroni["postgresql"]
         target = Path(postgresql["bin_dir"]).parent.name
@@ -83,7 +83,7 @@ class Copy:
         self._make_new(source, settings, environment)
         upgraded = pg_upgrade(self.place, source, self.target)
         if upgraded.returncode:
-            raise InstanceError(f"{complaint(upgraded)}. {_way_around(source)}")
+            raise InstanceError(f"{error_message(upgraded)}. {_workaround(source)}")
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
         remove(self.place.data)
         self.place.new.rename(self.place.data)
@@ -102,7 +102,7 @@ class Copy:
             problems = [*map(str, obstacles.find(conninfo, self.target, Path(share) / "extension"))]
             if problems:
                 complaints = "; ".join(problems)
-                raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_way_around(source)}")
+                raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_workaround(source)}")
             new_cluster.make(place, self.target, conninfo)
         # pg_upgrade starts both servers with their own configuration, and the copy's refers to the source machine.
         (place.data / "postgresql.conf").write_text(f"{PRELOADED} = '{libraries}'\n")
@@ -114,5 +114,5 @@ class Copy:
         return Path(self.place.program(major, "postgres")).parent
 
 
-def _way_around(source: str) -> str:
+def _workaround(source: str) -> str:
     return f'Or set spec.postgresql.version to "{source}" for the clone, and upgrade the clone afterwards'

@@ -18,7 +18,7 @@ _LOADED = time.time()
 
 
 @contextmanager
-def told(data: Path, begin: str) -> Iterator[None]:
+def reporting(data: Path, begin: str) -> Iterator[None]:
     """Publish ``begin`` and then each progress line until the block ends."""
     file = _file(data)
 

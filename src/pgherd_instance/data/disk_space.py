@@ -23,13 +23,13 @@ MEBIBYTE = 2**20
 LARGEST_RESERVE = 1024 * MEBIBYTE
 RESERVE = 0.05
 """Reserved fraction of the volume: enough for a checkpoint and for running transactions to finish."""
-FORESEEN = timedelta(days=3)
+FORECAST_HORIZON = timedelta(days=3)
 OBSERVED = timedelta(hours=3)
 """Window over which growth is measured: longer than a nightly import, shorter than a day."""
-AS_FAR = 24
+MAX_EXTRAPOLATION = 24
 """A forecast reaches at most this many times the observed period: five minutes predict two hours."""
-SHORTEST = timedelta(minutes=5)
-EVERY = timedelta(minutes=1)
+MIN_OBSERVED = timedelta(minutes=5)
+SAMPLE_INTERVAL = timedelta(minutes=1)
 HOUR = 3600
 
 
@@ -54,19 +54,19 @@ class Volume:
         """Return True if writes must stop. To avoid flapping, they resume only when twice the reserve is free."""
         return self.free < self.reserve * (2 if already else 1)
 
-    def takes(self, size: int) -> bool:
+    def has_space_for(self, size: int) -> bool:
         """Return True if the database still accepts writes after ``size`` more bytes are used."""
         return self.free - size >= 2 * self.reserve
 
     @property
-    def ends_writers(self) -> bool:
+    def terminates_writers(self) -> bool:
         """True if transactions that are already writing must be terminated."""
         return self.free < self.reserve / 2
 
 
-def measure(folder: Path) -> Volume:
+def measure(directory: Path) -> Volume:
     """Measure the file system that contains this directory."""
-    found = os.statvfs(folder)
+    found = os.statvfs(directory)
     return Volume((found.f_blocks - found.f_bfree + found.f_bavail) * found.f_frsize, found.f_bavail * found.f_frsize)
 
 
@@ -74,27 +74,27 @@ def measure(folder: Path) -> Volume:
 class Growth:
     """Free bytes over the last hours, sampled once a minute."""
 
-    figures: deque[tuple[datetime, int]] = field(default_factory=deque)
+    samples: deque[tuple[datetime, int]] = field(default_factory=deque)
 
     def note(self, volume: Volume, now: datetime) -> None:
         """Add a sample if one is due."""
-        if self.figures and now - self.figures[-1][0] < EVERY:
+        if self.samples and now - self.samples[-1][0] < SAMPLE_INTERVAL:
             return
-        self.figures.append((now, volume.free))
-        while now - self.figures[0][0] > OBSERVED:
-            self.figures.popleft()
+        self.samples.append((now, volume.free))
+        while now - self.samples[0][0] > OBSERVED:
+            self.samples.popleft()
 
     def full_at(self, now: datetime) -> datetime | None:
         """Predict when the volume will be full. Return None if that is days away or there are too few samples.
 
         Each change of the result wakes the pod's watchers, so it is rounded, more coarsely for later times.
         """
-        if not self.figures or now - self.figures[0][0] < SHORTEST:
+        if not self.samples or now - self.samples[0][0] < MIN_OBSERVED:
             return None
-        (begin, before), (end, free) = self.figures[0], self.figures[-1]
+        (begin, before), (end, free) = self.samples[0], self.samples[-1]
         observed = max(1.0, (end - begin).total_seconds())
         per_second = (before - free) / observed
-        if per_second <= 0 or free / per_second > min(FORESEEN.total_seconds(), AS_FAR * observed):
+        if per_second <= 0 or free / per_second > min(FORECAST_HORIZON.total_seconds(), MAX_EXTRAPOLATION * observed):
             return None
         seconds = free / per_second
         step = 600 if seconds < 2 * HOUR else HOUR if seconds < 24 * HOUR else 6 * HOUR

@@ -46,7 +46,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
     parser.add_argument("--no_leader", type=int, default=0)
     options, _ = parser.parse_known_args(arguments)
-    leader = ask(options.connstring) if options.connstring else None
+    leader = query_leader(options.connstring) if options.connstring else None
     if leader is None and not options.no_leader:
         logger.info("not restoring from the archive: the leader is unreachable and no_leader is off")
         return 1
@@ -63,12 +63,12 @@ def main(arguments: Sequence[str]) -> int:
             logger.info("not restoring from the archive: %s", reason)
             return 1
         logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
-        folder = new_data.unfinished(options.datadir)
-        if folder.exists():
+        directory = new_data.staging(options.datadir)
+        if directory.exists():
             # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
-            (folder / restore.MARK).touch()
-        with copy_progress.told(options.datadir, f"restoring {choice.chain[-1].name}"):
-            restore.restore(open_archive(variables), choice.chain, folder, restore.Options())
+            (directory / restore.MARK).touch()
+        with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
+            restore.restore(open_archive(variables), choice.chain, directory, restore.Options())
         new_data.complete(options.datadir)
     except ArchiveError as error:
         logger.warning("not restoring from the archive: %s", error)
@@ -76,16 +76,16 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def ask(connstring: str) -> Leader | None:
+def query_leader(connstring: str) -> Leader | None:
     """Return the leader's position, or None if it is unreachable."""
-    question = (
+    query = (
         "SELECT system_identifier, timeline_id,"
         " CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text"
         " FROM pg_control_system(), pg_control_checkpoint()"
     )
     try:
         with psycopg.connect(connstring, dbname="postgres", connect_timeout=10) as connection:
-            row = connection.execute(question).fetchone()
+            row = connection.execute(query).fetchone()
     except psycopg.Error as error:
         logger.warning("the leader is unreachable: %s", error)
         return None

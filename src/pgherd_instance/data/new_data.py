@@ -17,28 +17,28 @@ from pgherd_instance.data import tablespaces
 from pgherd_instance.upgrade import journal
 
 
-def unfinished(data: Path) -> Path:
+def staging(data: Path) -> Path:
     """Return the staging directory."""
     return data.with_name(f"{data.name}_copy")
 
 
 def complete(data: Path) -> None:
     """Replace the empty data directory with the staging directory."""
-    unfinished(data).rename(data)
+    staging(data).rename(data)
     journal.sync(data.parent)
-    makes_cluster(data).unlink(missing_ok=True)
+    bootstrap_marker(data).unlink(missing_ok=True)
 
 
-def makes_cluster(data: Path) -> Path:
+def bootstrap_marker(data: Path) -> Path:
     """Return the marker file that exists while this member bootstraps the cluster."""
     return data.with_name("makes-cluster")
 
 
-def empty(folder: Path) -> None:
+def empty(directory: Path) -> None:
     """Delete the directory's contents, including its tablespaces."""
-    if folder.is_dir():
-        tablespaces.remove(folder, "*")
-        for entry in folder.iterdir():
+    if directory.is_dir():
+        tablespaces.remove(directory, "*")
+        for entry in directory.iterdir():
             if entry.is_dir() and not entry.is_symlink():
                 shutil.rmtree(entry)
             else:

@@ -32,7 +32,7 @@ PORT = "5432"
 """Part of the socket's name, regardless of ``PGPORT``."""
 RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
-_ALONE = {
+_ISOLATED = {
     "listen_addresses": "",
     "port": PORT,
     "archive_mode": "off",
@@ -63,8 +63,8 @@ def recovered(data: Path, programs: Path, settings: Mapping[str, str], environme
     """
     if not (data / "standby.signal").exists():
         (data / "recovery.signal").touch(mode=0o600)
-    with private_server(data, programs, settings, environment) as folder:
-        yield folder
+    with private_server(data, programs, settings, environment) as directory:
+        yield directory
 
 
 @contextlib.contextmanager
@@ -78,23 +78,23 @@ def private_server(
 
     :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
     """
-    with tempfile.TemporaryDirectory(prefix="pgr-") as folder:
-        configuration = Path(folder, "postgresql.conf")
+    with tempfile.TemporaryDirectory(prefix="pgr-") as directory:
+        configuration = Path(directory, "postgresql.conf")
         configuration.write_text(
-            f"data_directory = '{data}'\nhba_file = '{folder}/hba'\nident_file = '{folder}/ident'\n"
+            f"data_directory = '{data}'\nhba_file = '{directory}/hba'\nident_file = '{directory}/ident'\n"
         )
-        Path(folder, "hba").write_text("local all all trust\n")
-        Path(folder, "ident").touch()
-        parameters = {"config_file": str(configuration), "unix_socket_directories": folder, **_ALONE, **settings}
-        options = [word for name, value in parameters.items() for word in ("-c", f"{name}={value}")]
+        Path(directory, "hba").write_text("local all all trust\n")
+        Path(directory, "ident").touch()
+        parameters = {"config_file": str(configuration), "unix_socket_directories": directory, **_ISOLATED, **settings}
+        options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
         # The server must exit if this program dies, because nothing else would stop it.
         server = subprocess.Popen(command, env=environment, preexec_fn=bound_to_this())
         try:
             _await_recovery(
-                server, [str(programs / "pg_isready"), "--quiet", "--host", folder, "--port", parameters["port"]]
+                server, [str(programs / "pg_isready"), "--quiet", "--host", directory, "--port", parameters["port"]]
             )
-            yield folder
+            yield directory
         finally:
             if server.poll() is None:
                 # A fast shutdown.

@@ -10,7 +10,7 @@ import shutil
 from pathlib import Path
 
 
-def are_there(data: Path) -> bool:
+def exist(data: Path) -> bool:
     """Return True if there are tablespaces other than the two built-in ones."""
     links = data / "pg_tblspc"
     return links.is_dir() and any(links.iterdir())
@@ -18,5 +18,5 @@ def are_there(data: Path) -> bool:
 
 def remove(data: Path, major: str) -> None:
     """Remove this major version's subdirectories from the tablespaces of ``data``."""
-    for folder in data.glob(f"pg_tblspc/*/PG_{major}_*"):
-        shutil.rmtree(folder)
+    for directory in data.glob(f"pg_tblspc/*/PG_{major}_*"):
+        shutil.rmtree(directory)

@@ -43,16 +43,16 @@ class StoredFile:
     database: str = ""
 
 
-def whole(host: str, store: Store, moment: int) -> list[StoredFile]:
+def whole(host: str, store: Store, timestamp: int) -> list[StoredFile]:
     """Dump in the format ``sql``. User, password, port and TLS mode come from libpq's environment variables.
 
     :raises InstanceError: ``pg_dumpall`` failed. No partial dump remains.
     """
     command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres")]
-    return [_store(store, f"{moment}{dump_store.DUMP}", _gzipped(command), sum(_sizes(host).values()))]
+    return [_store(store, f"{timestamp}{dump_store.DUMP}", _gzipped(command), sum(_sizes(host).values()))]
 
 
-def by_database(host: str, store: Store, moment: int, jobs: int) -> list[StoredFile]:
+def by_database(host: str, store: Store, timestamp: int, jobs: int) -> list[StoredFile]:
     """Dump in the format ``databases``, ``jobs`` at a time, largest first.
 
     :raises InstanceError: a tool failed. The remaining files have no manifest and do not count as a dump.
@@ -60,31 +60,31 @@ def by_database(host: str, store: Store, moment: int, jobs: int) -> list[StoredF
     sizes = _sizes(host)
 
     def dump(database: str) -> StoredFile:
-        name = f"{moment}/{urllib.parse.quote(database, safe='')}{DATABASE}"
+        name = f"{timestamp}/{urllib.parse.quote(database, safe='')}{DATABASE}"
         command = ["pg_dump", "--host", host, "--format=custom", "--dbname", dump_store.conninfo(database)]
         return _store(store, name, _output(command), sizes[database], database)
 
     with ThreadPoolExecutor(jobs, "dump") as threads:
         dumped = [threads.submit(dump, name) for name in sorted(sizes, key=lambda name: -sizes[name])]
         command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres"), "--globals-only"]
-        files = [_store(store, f"{moment}/{GLOBALS}", _gzipped(command), 0)]
+        files = [_store(store, f"{timestamp}/{GLOBALS}", _gzipped(command), 0)]
         return files + [result.result() for result in dumped]
 
 
-def describe(store: Store, moment: int, host: str, files: Sequence[StoredFile]) -> None:
+def describe(store: Store, timestamp: int, host: str, files: Sequence[StoredFile]) -> None:
     """Write the manifest, which completes the dump."""
     first = files[0]
     facts = {
-        "dump": first.name if len(files) == 1 else f"{moment}/",
+        "dump": first.name if len(files) == 1 else f"{timestamp}/",
         "host": host,
-        "started": moment,
+        "started": timestamp,
         "finished": int(time.time()),
         "size": sum(file.size for file in files),
         # Manifests of earlier releases have this key for a single file.
         **({"sha256": first.sha256} if len(files) == 1 else {}),
         "files": [asdict(file) for file in files],
     }
-    store.write(f"{moment}{dump_store.MANIFEST}", [json.dumps(facts).encode()])
+    store.write(f"{timestamp}{dump_store.MANIFEST}", [json.dumps(facts).encode()])
 
 
 def _store(store: Store, name: str, content: Iterable[bytes], expected: int, database: str = "") -> StoredFile:

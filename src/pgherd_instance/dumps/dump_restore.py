@@ -38,40 +38,40 @@ ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
 PASSWORD = re.compile(rb" PASSWORD '[^']*'")
 
 
-def restore(store: Store, wanted: str, host: str) -> None:
-    """Restore the dump ``wanted``: ``latest`` or a Unix timestamp. Credentials and port come from the environment.
+def restore(store: Store, desired: str, host: str) -> None:
+    """Restore the dump ``desired``: ``latest`` or a Unix timestamp. Credentials and port come from the environment.
 
     :raises InstanceError: the dump does not exist, or PostgreSQL rejected a part of it.
     :raises ArchiveError: the dump cannot be read completely and is partly restored.
     """
-    known = dump_store.moments(store)
+    known = dump_store.timestamps(store)
     if not known:
         raise InstanceError(f"{store} has no dump")
-    moment = known[-1] if wanted == LATEST else int(wanted) if wanted.isdecimal() else 0
-    if moment not in known:
-        raise InstanceError(f"{store} has no dump {wanted}; available: {', '.join(map(str, known))}")
-    logger.info("restoring %d from %s into %s", moment, store, host)
-    complaints, files = [], _files(store, moment)
+    timestamp = known[-1] if desired == LATEST else int(desired) if desired.isdecimal() else 0
+    if timestamp not in known:
+        raise InstanceError(f"{store} has no dump {desired}; available: {', '.join(map(str, known))}")
+    logger.info("restoring %d from %s into %s", timestamp, store, host)
+    errors, files = [], _files(store, timestamp)
     reader = DumpReader(store, files)
     for file in files:
         if file.database:
-            complaints += _restore_database(reader.read(file), file.database, host)
+            errors += _restore_database(reader.read(file), file.database, host)
         else:
-            complaints += _run_sql(reader.read(file), host)
+            errors += _run_sql(reader.read(file), host)
     missing = {file.database for file in files if file.database} - set(_psql(host, DATABASES).splitlines())
-    complaints += [f"database {name} is missing" for name in sorted(missing)]
-    complaints = complaints or reader.differences()
-    if complaints:
-        more = f" and {len(complaints) - SHOWN} more" if len(complaints) > SHOWN else ""
-        raise InstanceError(f"the dump {moment} was restored with errors: {'; '.join(complaints[:SHOWN])}{more}")
+    errors += [f"database {name} is missing" for name in sorted(missing)]
+    errors = errors or reader.differences()
+    if errors:
+        more = f" and {len(errors) - SHOWN} more" if len(errors) > SHOWN else ""
+        raise InstanceError(f"the dump {timestamp} was restored with errors: {'; '.join(errors[:SHOWN])}{more}")
     # `pgherd restore` reports success only if it finds this line.
-    logger.info("%d is restored: %s", moment, readable(sum(file.size for file in files)))
+    logger.info("%d is restored: %s", timestamp, readable(sum(file.size for file in files)))
 
 
-def _files(store: Store, moment: int) -> list[StoredFile]:
+def _files(store: Store, timestamp: int) -> list[StoredFile]:
     """Return the dump's files, roles first. Dumps of the Zalando operator have no manifest."""
     try:
-        description = json.loads(b"".join(store.read(f"{moment}{dump_store.MANIFEST}")))
+        description = json.loads(b"".join(store.read(f"{timestamp}{dump_store.MANIFEST}")))
     except Missing:
         description = {}
     files = [
@@ -79,7 +79,7 @@ def _files(store: Store, moment: int) -> list[StoredFile]:
         for file in description.get("files") or ()
     ]
     if not files:
-        name = f"{moment}{dump_store.DUMP}"
+        name = f"{timestamp}{dump_store.DUMP}"
         sizes = {stored.name: stored.size for stored in store.folder("").objects}
         files = [StoredFile(name, sizes.get(name, 0), description.get("sha256", ""))]
     return sorted(files, key=lambda file: not file.name.endswith(GLOBALS))
@@ -132,12 +132,12 @@ def _psql(host: str, query: str) -> str:
 
 def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
     """Pipe ``content`` into the command and return its unexpected errors. Exceptions of ``content`` propagate."""
-    complaints = []
+    errors = []
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as program:
         assert program.stdin is not None
         assert program.stderr is not None
         with ThreadPoolExecutor(1, "complaints") as thread:
-            said = thread.submit(program.stderr.read)
+            output = thread.submit(program.stderr.read)
             try:
                 with contextlib.suppress(BrokenPipeError):
                     for piece in content:
@@ -150,14 +150,14 @@ def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
                 with contextlib.suppress(BrokenPipeError):
                     program.stdin.close()
                 raise
-            lines = said.result().decode(errors="replace").splitlines()
+            lines = output.result().decode(errors="replace").splitlines()
     for line in lines:
         logger.info("%s: %s", command[0], line)
         if "ERROR:" in line and not EXPECTED.search(line):
-            complaints.append(line.partition("ERROR:")[2].strip())
+            errors.append(line.partition("ERROR:")[2].strip())
     if program.returncode and not any("ERROR:" in line for line in lines):
-        complaints.append(f"{command[0]} exited with status {program.returncode}: {' '.join(lines[-2:])}")
-    return complaints
+        errors.append(f"{command[0]} exited with status {program.returncode}: {' '.join(lines[-2:])}")
+    return errors
 
 
 class DumpReader:

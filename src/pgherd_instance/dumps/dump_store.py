@@ -22,7 +22,7 @@ logger = logging.getLogger(__name__)
 
 DAYS = {"day": 1, "week": 7, "month": 31, "year": 366}
 """The maximum length of each unit, so that no dump expires early."""
-ALIVE: Mapping[str, Any] = {
+KEEPALIVES: Mapping[str, Any] = {
     "keepalives_idle": 60,
     "keepalives_interval": 10,
     "keepalives_count": 6,
@@ -58,8 +58,8 @@ def variables(environment: Mapping[str, str]) -> dict[str, str]:
     path, bucket = "/".join(filter(None, parts)), environment.get("LOGICAL_BACKUP_S3_BUCKET", "")
     container = environment.get("LOGICAL_BACKUP_AZURE_STORAGE_CONTAINER", "")
     if not (bucket or container):
-        if folder := environment.get("LOGICAL_BACKUP_FOLDER"):
-            return {"WALG_FILE_PREFIX": f"{folder}/{path}"}
+        if directory := environment.get("LOGICAL_BACKUP_FOLDER"):
+            return {"WALG_FILE_PREFIX": f"{directory}/{path}"}
         raise ConfigurationError("LOGICAL_BACKUP_S3_BUCKET", "is not set", "name a bucket for the dumps")
     match environment.get("LOGICAL_BACKUP_PROVIDER") or "s3":
         case "s3":
@@ -82,29 +82,29 @@ def variables(environment: Mapping[str, str]) -> dict[str, str]:
 def open_place(environment: Mapping[str, str]) -> Store:
     """Open the store of this cluster's dumps, creating the directory if necessary."""
     place = variables(environment)
-    if folder := place.get("WALG_FILE_PREFIX"):
-        Path(folder).mkdir(parents=True, exist_ok=True)
+    if directory := place.get("WALG_FILE_PREFIX"):
+        Path(directory).mkdir(parents=True, exist_ok=True)
     return open_store(place)
 
 
-def moments(store: Store) -> list[int]:
+def timestamps(store: Store) -> list[int]:
     """Return the Unix start times of all dumps, oldest first. Dumps of the Zalando operator have no manifest."""
     names = [stored.name for stored in store.folder("").objects if stored.name.endswith((MANIFEST, DUMP))]
     return sorted({int(name.partition(".")[0]) for name in names if name.partition(".")[0].isdecimal()})
 
 
-def remove(store: Store, moment: int) -> None:
+def remove(store: Store, timestamp: int) -> None:
     """Delete a dump. The manifest goes first, so that leftovers do not count as a dump."""
-    store.delete([f"{moment}{MANIFEST}"])
-    store.delete([f"{moment}{DUMP}", *(stored.name for stored in store.tree(str(moment)))])
+    store.delete([f"{timestamp}{MANIFEST}"])
+    store.delete([f"{timestamp}{DUMP}", *(stored.name for stored in store.tree(str(timestamp)))])
 
 
-def remove_unfinished(store: Store, moment: int) -> None:
-    """Delete the leftovers of killed jobs that started more than a day before ``moment``."""
-    complete = set(moments(store))
-    for folder in store.folder("").folders:
-        name = folder.strip("/")
-        if name.isdecimal() and int(name) not in complete and int(name) < moment - 86400:
+def remove_unfinished(store: Store, timestamp: int) -> None:
+    """Delete the leftovers of killed jobs that started more than a day before ``timestamp``."""
+    complete = set(timestamps(store))
+    for directory in store.folder("").folders:
+        name = directory.strip("/")
+        if name.isdecimal() and int(name) not in complete and int(name) < timestamp - 86400:
             remove(store, int(name))
 
 
@@ -117,7 +117,7 @@ def outdated(retention: str, dumps: Sequence[int]) -> list[int]:
         logger.warning("all dumps are kept: a retention is a number of days, weeks, months or years, not %s", retention)
         return []
     oldest = time.time() - int(hit[1]) * DAYS[hit[2]] * 86400
-    return [moment for moment in sorted(dumps)[:-1] if moment < oldest]
+    return [timestamp for timestamp in sorted(dumps)[:-1] if timestamp < oldest]
 
 
 def conninfo(database: str) -> str:
@@ -125,4 +125,4 @@ def conninfo(database: str) -> str:
 
     A connection to a vanished server times out after two minutes instead of several hours.
     """
-    return str(make_conninfo(dbname=database, **ALIVE))
+    return str(make_conninfo(dbname=database, **KEEPALIVES))

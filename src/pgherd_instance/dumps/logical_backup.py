@@ -40,22 +40,22 @@ def main(_: Sequence[str]) -> int:
     environment = os.environ
     try:
         store = dump_store.open_place(environment)
-        if wanted := environment.get("LOGICAL_BACKUP_RESTORE"):
-            _restore(environment, store, wanted)
+        if desired := environment.get("LOGICAL_BACKUP_RESTORE"):
+            _restore(environment, store, desired)
             return 0
-        moment = _dump(environment, store)
+        timestamp = _dump(environment, store)
         for old in dump_store.outdated(
-            environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", ""), dump_store.moments(store)
+            environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", ""), dump_store.timestamps(store)
         ):
             dump_store.remove(store, old)
             logger.info("%d: expired and deleted", old)
-        dump_store.remove_unfinished(store, moment)
+        dump_store.remove_unfinished(store, timestamp)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     return 0
 
 
-def _restore(environment: Mapping[str, str], store: Store, wanted: str) -> None:
+def _restore(environment: Mapping[str, str], store: Store, desired: str) -> None:
     cluster = environment["LOGICAL_BACKUP_RESTORE_INTO"]
     members = pods({**environment, "SCOPE": cluster})
     primaries = [pod for pod in members if pod["metadata"]["labels"]["spilo-role"] == "master"]
@@ -63,7 +63,7 @@ def _restore(environment: Mapping[str, str], store: Store, wanted: str) -> None:
         raise InstanceError(f"cluster {cluster} has no primary to restore into")
     host = str(primaries[0]["status"]["podIP"])
     await_server(environment, host)
-    dump_restore.restore(store, wanted, host)
+    dump_restore.restore(store, desired, host)
 
 
 def _dump(environment: Mapping[str, str], store: Store) -> int:
@@ -71,23 +71,23 @@ def _dump(environment: Mapping[str, str], store: Store) -> int:
 
     A replica may cancel a long dump because of a recovery conflict, so a failed dump is retried on the next source.
     """
-    moment, hosts = int(time.time()), sources(environment, pods(environment))[:2]
+    timestamp, hosts = int(time.time()), sources(environment, pods(environment))[:2]
     for host in hosts:
         await_server(environment, host)
         try:
             if environment.get("LOGICAL_BACKUP_FORMAT") == "databases":
-                files = dump_files.by_database(host, store, moment, number(environment, "LOGICAL_BACKUP_JOBS"))
+                files = dump_files.by_database(host, store, timestamp, number(environment, "LOGICAL_BACKUP_JOBS"))
             else:
-                files = dump_files.whole(host, store, moment)
+                files = dump_files.whole(host, store, timestamp)
         except InstanceError as error:
             if host == hosts[-1]:
                 raise
             logger.warning("%s; trying %s", error, hosts[-1])
             continue
-        dump_files.describe(store, moment, host, files)
-        logger.info("%d in %s: %d bytes, from %s", moment, store, sum(file.size for file in files), host)
+        dump_files.describe(store, timestamp, host, files)
+        logger.info("%d in %s: %d bytes, from %s", timestamp, store, sum(file.size for file in files), host)
         break
-    return moment
+    return timestamp
 
 
 def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:

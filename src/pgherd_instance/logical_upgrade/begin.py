@@ -18,55 +18,57 @@ from pgherd_instance.upgrade.reporter import Reporter
 from pgherd_instance.upgrade.stop import stop_the_server
 from pgherd_instance.upgrade.store import Store
 
-CLOSE_WITHIN = 120.0
+CATCH_UP_TIMEOUT = 120.0
 GO = "go"
 """Marker file in the upgrade directory: the new version may take over."""
 
 
-def say_go(place: Place) -> None:
+def approve(place: Place) -> None:
     """Allow a waiting upgrade to continue."""
-    (place.folder / GO).touch()
+    (place.directory / GO).touch()
 
 
-def follow_beside(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
+def upgrade(place: Place, store: Store, request: Journal, options: argparse.Namespace) -> None:
     """Replicate to the new version and switch to it. With ``options.wait``, wait for ``--go`` before switching."""
-    if tablespaces.are_there(place.data):
+    if tablespaces.exist(place.data):
         # The copy would share the tablespace directories, and removing it would remove the primary's files.
         raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
     require_none_kept(place)
-    checks.check(place, store, wish, only=True)
+    checks.check(place, store, request, only=True)
     remove(place.new)
     if options.check:
-        store.report(wish.report("done", "all checks passed; the previous version will replicate from the new one"))
+        store.report(request.report("done", "all checks passed; the previous version will replicate from the new one"))
         return
-    (place.folder / GO).unlink(missing_ok=True)
-    reporter = Reporter(store, wish)
+    (place.directory / GO).unlink(missing_ok=True)
+    reporter = Reporter(store, request)
 
     def may_end() -> bool:
-        reporter.say("ready", f"PostgreSQL {wish.target} has caught up and can take over")
-        return not options.wait or (place.folder / GO).exists()
+        reporter.say("ready", f"PostgreSQL {request.target} has caught up and can take over")
+        return not options.wait or (place.directory / GO).exists()
 
-    source = preparation.Source.here(wish.source)
-    preparation.prepare(place, source, wish.target, lambda text: reporter.say("check", text), may_end)
+    source = preparation.Source.here(request.source)
+    preparation.prepare(place, source, request.target, lambda text: reporter.say("check", text), may_end)
     reporter.end()
     try:
         checks.require_leader(store)
-        stop_the_server(place, store, wish, waits=options.wait)
+        stop_the_server(place, store, request, waits=options.wait)
     except BaseException:
         preparation.forget(place, source)
         raise
 
 
-def go_back(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
+def roll_back(place: Place, store: Store, request: Journal, options: argparse.Namespace) -> None:
     """Let the previous version apply the last changes and take over."""
     checks.require_leader(store)
-    store.report(wish.report("check", "the previous version is applying the last changes; the database is available"))
-    deadline = time.monotonic() + CLOSE_WITHIN
+    store.report(
+        request.report("check", "the previous version is applying the last changes; the database is available")
+    )
+    deadline = time.monotonic() + CATCH_UP_TIMEOUT
 
     def limited(_: str) -> None:
         if time.monotonic() > deadline:
             raise checks.Refused("the previous version did not catch up in time")
 
-    preparation.catch_up(place, preparation.Source.here(wish.source), say=limited)
-    postmaster.end(place.data.with_name(wish.beside), gently=True)
-    stop_the_server(place, store, wish, waits=options.wait)
+    preparation.catch_up(place, preparation.Source.here(request.source), say=limited)
+    postmaster.end(place.data.with_name(request.beside), gently=True)
+    stop_the_server(place, store, request, waits=options.wait)

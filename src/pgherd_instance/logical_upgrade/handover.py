@@ -14,15 +14,15 @@ import psycopg
 from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, rollback, subscriber
-from pgherd_instance.logical_upgrade.preparation import reach, server_beside
+from pgherd_instance.logical_upgrade.preparation import private_conninfo, subscriber_server
 from pgherd_instance.logical_upgrade.subscriber import PORT
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.lock import SLOTS
 from pgherd_instance.upgrade.place import Place
 
-PATIENCE = 30.0
+TIMEOUT = 30.0
 """Seconds allowed for the last changes. The lag was small, and clients are waiting."""
-EVERY = 0.02
+POLL_INTERVAL = 0.02
 PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
 MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
 POSITION = "SELECT pg_catalog.pg_current_wal_flush_lsn()::text"
@@ -30,7 +30,7 @@ CONFIRMED = """
 SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots
 WHERE pg_catalog.starts_with(slot_name, %s) AND confirmed_flush_lsn >= %s::pg_lsn AND active
 """
-FORMER = {
+PUBLISHER_SETTINGS = {
     "port": PORT,
     # Enough for all slots that exist in the data directory.
     "max_replication_slots": "1000",
@@ -42,15 +42,17 @@ FORMER = {
 
 def complete(place: Place, entry: Journal) -> str:
     """Run the handover. Return the reason if it failed, else ''."""
-    former = Path(place.program(entry.source, "postgres")).parent
+    previous = Path(place.program(entry.source, "postgres")).parent
     try:
-        with private_server(place.data, former, {**FORMER, **subscriber.limits(place)}, place.environment()) as socket:
-            source = reach(place, socket)
+        with private_server(
+            place.data, previous, {**PUBLISHER_SETTINGS, **subscriber.limits(place)}, place.environment()
+        ) as socket:
+            source = private_conninfo(place, socket)
             databases = publisher.databases(source)
             reached = {**place.environment(), "PGHOST": socket, "PGPORT": PORT, "PGUSER": place.superuser.name}
             settings = subscriber.settings(place, len(databases), entry.target)
-            with server_beside(place, origin(place, entry), reached, settings) as socket_of_new:
-                new = reach(place, socket_of_new)
+            with subscriber_server(place, origin(place, entry), reached, settings) as socket_of_new:
+                new = private_conninfo(place, socket_of_new)
                 subscriber.require_databases(new, source)
                 publisher.require_no_large_objects(source)
                 _await_last_change(source, len(databases))
@@ -81,10 +83,10 @@ def _await_last_change(source: str, databases: int) -> None:
         server.execute(MARK)
         row = server.execute(POSITION).fetchone()
         assert row is not None
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT
         while True:
             if server.execute(CONFIRMED, (SLOTS, row[0])).fetchone() == (databases,):
                 return
             if time.monotonic() > deadline:
-                raise InstanceError(f"timed out after {PATIENCE:.0f} s")
-            time.sleep(EVERY)
+                raise InstanceError(f"timed out after {TIMEOUT:.0f} s")
+            time.sleep(POLL_INTERVAL)

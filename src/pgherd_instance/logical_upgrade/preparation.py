@@ -33,7 +33,7 @@ from pgherd_instance.upgrade.place import Place, major_of, remove_new, run
 
 logger = logging.getLogger(__name__)
 
-CLOSE = 1024 * 1024
+MAX_LAG = 1024 * 1024
 """Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
 PAUSE = 0.5
 FULL = "the volume is almost full"
@@ -66,9 +66,9 @@ def prepare(place: Place, source: Source, target: str, say: Say, may_end: Callab
     :raises InstanceError: the preparation failed and was removed from the primary.
     """
     forget(place, source)
-    (place.folder / PUBLISHED).touch()
+    (place.directory / PUBLISHED).touch()
     try:
-        with while_there_is_room(place):
+        with disk_space_guard(place):
             _prepare(place, source, target, say, may_end)
     except BaseException:
         forget(place, source)
@@ -76,7 +76,7 @@ def prepare(place: Place, source: Source, target: str, say: Say, may_end: Callab
 
 
 @contextmanager
-def while_there_is_room(place: Place) -> Iterator[None]:
+def disk_space_guard(place: Place) -> Iterator[None]:
     """Interrupt the block with InstanceError as soon as the volume is almost full.
 
     The copy and the WAL that it retains must not stop the running server.
@@ -87,11 +87,11 @@ def while_there_is_room(place: Place) -> Iterator[None]:
 
     def watch() -> None:
         while not ended.wait(PAUSE):
-            if not disk_space.measure(place.data.parent).takes(0):
+            if not disk_space.measure(place.data.parent).has_space_for(0):
                 os.kill(os.getpid(), signal.SIGUSR2)
                 return
 
-    ended, former = threading.Event(), signal.signal(signal.SIGUSR2, give_up)
+    ended, previous = threading.Event(), signal.signal(signal.SIGUSR2, give_up)
     watcher = threading.Thread(target=watch, name="disk-space", daemon=True)
     watcher.start()
     try:
@@ -101,7 +101,7 @@ def while_there_is_room(place: Place) -> Iterator[None]:
     finally:
         ended.set()
         watcher.join()
-        signal.signal(signal.SIGUSR2, former)
+        signal.signal(signal.SIGUSR2, previous)
 
 
 def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
@@ -113,8 +113,8 @@ def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Calla
         **subscriber.settings(place, len(publisher.databases(source.conninfo)), target),
         **_open_to_replicas(place),
     }
-    with server_beside(place, place.new, as_superuser(place), settings) as socket:
-        conninfo = reach(place, socket)
+    with subscriber_server(place, place.new, as_superuser(place), settings) as socket:
+        conninfo = private_conninfo(place, socket)
         subscriber.subscribe(conninfo, source.conninfo, position, int(target))
         _analyze(place, target, socket)
         catch_up(place, source, conninfo, say)
@@ -130,11 +130,11 @@ def forget(place: Place, source: Source) -> None:
     """Remove all traces of a preparation, from the volume and from the primary."""
     publisher.withdraw(source.conninfo)
     remove_new(place)
-    (place.folder / PUBLISHED).unlink(missing_ok=True)
+    (place.directory / PUBLISHED).unlink(missing_ok=True)
 
 
 @contextmanager
-def server_beside(
+def subscriber_server(
     place: Place, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
 ) -> Iterator[str]:
     """Run a private server on ``data`` and yield its socket directory.
@@ -147,7 +147,7 @@ def server_beside(
         yield socket
 
 
-def reach(place: Place, socket: str) -> str:
+def private_conninfo(place: Place, socket: str) -> str:
     """Return the connection string of a private server."""
     return make_conninfo(host=socket, port=PORT, user=place.superuser.name)
 
@@ -155,7 +155,7 @@ def reach(place: Place, socket: str) -> str:
 def _open_to_replicas(place: Place) -> Mapping[str, str]:
     """Return the settings that let other pods copy the new server (:mod:`replica_copies`)."""
     postgresql = connection.patroni()["postgresql"]
-    rules = place.folder / "pg_hba.conf"
+    rules = place.directory / "pg_hba.conf"
     rules.write_text(f"local all all trust\nhostssl replication {connection.roles()[-1].name} all md5\n")
     certificate = {name: postgresql["parameters"][name] for name in ("ssl_cert_file", "ssl_key_file")}
     return {
@@ -212,7 +212,7 @@ def _preloaded(source: Source) -> str:
 def _analyze(place: Place, target: str, socket: str) -> None:
     """Collect statistics. Without them, the new version would be slow for its first minutes."""
     command = [place.program(target, "vacuumdb"), "--all", "--analyze-only", "--quiet"]
-    analyzed = run(place, [*command, "--maintenance-db", reach(place, socket)])
+    analyzed = run(place, [*command, "--maintenance-db", private_conninfo(place, socket)])
     if analyzed.returncode:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
 
@@ -224,9 +224,9 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
             subscriber.check(conninfo)
             subscriber.require_databases(conninfo, source.conninfo)
         behind, connected_all = publisher.behind(source.conninfo)
-        if connected_all and behind <= CLOSE:
+        if connected_all and behind <= MAX_LAG:
             return
-        if not disk_space.measure(place.data.parent).takes(0):
+        if not disk_space.measure(place.data.parent).has_space_for(0):
             raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")
         say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
         time.sleep(PAUSE)
@@ -235,8 +235,8 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
 def clean_up(_: Sequence[str]) -> int:
     """Remove the publications, slots and copy of an abandoned upgrade. Return the exit status."""
     place = Place.configured(connection.patroni())
-    with lock.held(place.folder) as is_alone:
-        if is_alone and not (place.folder / FOLLOWS).exists():
+    with lock.held(place.directory) as acquired:
+        if acquired and not (place.directory / FOLLOWS).exists():
             postmaster.end(place.new)
             forget(place, Source.here(""))
     return 0

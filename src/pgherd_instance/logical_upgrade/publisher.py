@@ -44,7 +44,7 @@ DROP_SLOTS = """
 SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots
 WHERE pg_catalog.starts_with(slot_name, %s)
 """
-EVERY = 0.02
+POLL_INTERVAL = 0.02
 BEHIND = """
 SELECT pg_catalog.max(pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), confirmed_flush_lsn))::bigint,
        pg_catalog.bool_and(active)
@@ -119,7 +119,7 @@ SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_nam
 WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
 """
 LARGE_OBJECTS = "SELECT EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata)"
-AT_ONCE = 500
+BATCH_SIZE = 500
 """Number of sequences read per statement."""
 Server = psycopg.Connection[tuple[Any, ...]]
 
@@ -171,7 +171,7 @@ def withdraw(conninfo: str) -> None:
     with connected(conninfo, "postgres") as server:
         # A WAL sender exits shortly after its client.
         while server.execute(END_SENDERS, (SLOTS,)).fetchone() != (0,):
-            time.sleep(EVERY)
+            time.sleep(POLL_INTERVAL)
         server.execute(DROP_SLOTS, (SLOTS,))
         is_replica = server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() != (False,)
     # A replica cannot drop the objects. They are cleaned up at its promotion.
@@ -223,10 +223,10 @@ def sequences(conninfo: str, database: str) -> list[tuple[str, int, bool]]:
     with connected(conninfo, database) as server:
         names = [sql.Identifier(str(schema), str(name)) for schema, name in server.execute(SEQUENCES).fetchall()]
         values: list[tuple[str, int, bool]] = []
-        for begin in range(0, len(names), AT_ONCE):
+        for begin in range(0, len(names), BATCH_SIZE):
             parts = [
                 sql.SQL("SELECT {}, last_value, is_called FROM {}").format(name.as_string(server), name)
-                for name in names[begin : begin + AT_ONCE]
+                for name in names[begin : begin + BATCH_SIZE]
             ]
             rows = server.execute(sql.SQL(" UNION ALL ").join(parts)).fetchall()
             values += [(str(name), int(value), bool(called)) for name, value, called in rows]

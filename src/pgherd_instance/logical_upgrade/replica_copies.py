@@ -17,7 +17,7 @@ from pgherd_instance.data import basebackup
 from pgherd_instance.data.replay import private_server
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, subscriber
-from pgherd_instance.logical_upgrade.preparation import reach, while_there_is_room
+from pgherd_instance.logical_upgrade.preparation import disk_space_guard, private_conninfo
 from pgherd_instance.logical_upgrade.subscriber import PORT
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import checks, journal
@@ -28,58 +28,58 @@ from pgherd_instance.upgrade.reporter import Reporter
 from pgherd_instance.upgrade.store import Store
 
 PAUSE = 1.0
-PATIENCE = 600.0
+DISCONNECT_TIMEOUT = 600.0
 """Seconds without a connection to the new server after which the copy is discarded."""
 RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
 
 
-def follow_copy(place: Place, store: Store, wish: Journal, _: argparse.Namespace) -> None:
+def follow_copy(place: Place, store: Store, request: Journal, _: argparse.Namespace) -> None:
     """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
-    reporter, folder, note = Reporter(store, wish), place.kept(wish.target), place.folder / COPY
+    reporter, directory, note = Reporter(store, request), place.kept(request.target), place.directory / COPY
     if note.exists():  # left by a crashed run
-        remove(folder)
+        remove(directory)
     require_none_kept(place)
     local = make_conninfo(**connection.local())
-    if lacking := checks.lacking_room(place, local, copies=True):
+    if lacking := checks.check_disk_space(place, local, copies=True):
         raise checks.Refused(*lacking)
-    journal.durably(note, folder.name)
-    reporter.say("check", f"copying PostgreSQL {wish.target} next to the current data")
+    journal.write_durably(note, directory.name)
+    reporter.say("check", f"copying PostgreSQL {request.target} next to the current data")
     replication = connection.roles()[-1]
     environment = {**place.environment(), "PGPASSWORD": replication.password}
     try:
         source = f"host={_leader(store)} port={PORT} user={replication.name} sslmode=require"
-        with while_there_is_room(place):
-            _copy(place, wish.target, folder, source, environment)
-            (folder / "standby.signal").touch(mode=0o600)
+        with disk_space_guard(place):
+            _copy(place, request.target, directory, source, environment)
+            (directory / "standby.signal").touch(mode=0o600)
             settings = {
-                **subscriber.settings(place, len(publisher.databases(local)), wish.target),
+                **subscriber.settings(place, len(publisher.databases(local)), request.target),
                 "hot_standby": "on",
                 "primary_conninfo": source,
             }
-            programs = Path(place.program(wish.target, "postgres")).parent
-            with private_server(folder, programs, settings, environment) as socket:
-                _stay(reach(place, socket), reporter, wish.target)
+            programs = Path(place.program(request.target, "postgres")).parent
+            with private_server(directory, programs, settings, environment) as socket:
+                _stay(private_conninfo(place, socket), reporter, request.target)
     finally:
-        remove(folder)
+        remove(directory)
         note.unlink(missing_ok=True)
 
 
 def _leader(store: Store) -> str:
-    leader = store.look().leader
+    leader = store.read().leader
     host = urlsplit(leader.member.conn_url).hostname if leader and leader.member.conn_url else None
     if host is None or leader is None or leader.name == store.name:
         raise checks.Refused("there is no leader to copy")
     return str(host)
 
 
-def _copy(place: Place, version: str, folder: Path, source: str, environment: dict[str, str]) -> None:
-    command = [place.program(version, "pg_basebackup"), "--pgdata", str(folder), "--dbname", source]
+def _copy(place: Place, version: str, directory: Path, source: str, environment: dict[str, str]) -> None:
+    command = [place.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
     basebackup.run(command, environment)
 
 
 def _stay(conninfo: str, reporter: Reporter, version: str) -> None:
     received = time.monotonic()
-    while time.monotonic() < received + PATIENCE:
+    while time.monotonic() < received + DISCONNECT_TIMEOUT:
         with publisher.connected(conninfo, "postgres") as server:
             if server.execute(RECEIVES).fetchone() != (0,):
                 received = time.monotonic()

@@ -23,7 +23,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.data import disk_space
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, subscriber
-from pgherd_instance.logical_upgrade.preparation import as_superuser, reach, server_beside
+from pgherd_instance.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.server import connection, postmaster
 from pgherd_instance.upgrade import journal, lock
 from pgherd_instance.upgrade.place import Place, identifier, major_of
@@ -44,7 +44,7 @@ class Note:
 
 
 def write(place: Place, note: Note) -> None:
-    journal.durably(_file(place), json.dumps(asdict(note)))
+    journal.write_durably(_file(place), json.dumps(asdict(note)))
 
 
 def read(place: Place) -> Note | None:
@@ -61,7 +61,7 @@ def forget(place: Place) -> None:
 
 
 def _file(place: Place) -> Path:
-    return place.folder / lock.FOLLOWS
+    return place.directory / lock.FOLLOWS
 
 
 def main(_: Sequence[str]) -> int:
@@ -69,7 +69,7 @@ def main(_: Sequence[str]) -> int:
     patroni = connection.patroni()
     place, store = Place.configured(patroni), Store(patroni)
     note = read(place)
-    if note is None or lock.is_held(place.folder):
+    if note is None or lock.is_held(place.directory):
         return 0
     try:
         try:
@@ -84,7 +84,7 @@ def main(_: Sequence[str]) -> int:
         return 1
     give_up(place)
     logger.warning("replication to the previous version has ended: %s", reason)
-    store.tell_former_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
+    store.report_previous_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
     return 0
 
 
@@ -93,24 +93,24 @@ def _follow(place: Place, store: Store, note: Note) -> str:
     primary, data = make_conninfo(**connection.local()), place.data.with_name(note.folder)
     if other := _other_leader(store):
         return other
-    if not _takes_writes(primary):
+    if not _accepts_writes(primary):
         raise psycopg.OperationalError("the server is being promoted")
     version = major_of(data)
     settings = subscriber.settings(place, len(publisher.slots(primary)), version)
-    with server_beside(place, data, as_superuser(place), settings) as socket:
-        former = reach(place, socket)
-        publisher.withdraw(former)
-        subscriber.subscribe(former, primary, note.position, int(version))
-        store.tell_former_data(version, _identifier(place, note), lock.FOLLOWING)
+    with subscriber_server(place, data, as_superuser(place), settings) as socket:
+        previous = private_conninfo(place, socket)
+        publisher.withdraw(previous)
+        subscriber.subscribe(previous, primary, note.position, int(version))
+        store.report_previous_data(version, _identifier(place, note), lock.FOLLOWING)
         while True:
             if changes := publisher.changes(primary):
                 return changes[0]
-            subscriber.check(former)
-            subscriber.require_databases(former, primary)
+            subscriber.check(previous)
+            subscriber.require_databases(previous, primary)
             publisher.require_no_large_objects(primary)
             if other := _other_leader(store):
                 return other
-            if not disk_space.measure(data.parent).takes(0):
+            if not disk_space.measure(data.parent).has_space_for(0):
                 return "the volume is almost full"
             time.sleep(PAUSE)
 
@@ -121,11 +121,11 @@ def _identifier(place: Place, note: Note) -> str:
 
 def _other_leader(store: Store) -> str:
     """Return a message if another member is the leader. Without a leader, this member may still become it."""
-    leader = store.look().leader
+    leader = store.read().leader
     return f"{leader.name} is the leader" if leader and leader.name not in ("", store.name) else ""
 
 
-def _takes_writes(conninfo: str) -> bool:
+def _accepts_writes(conninfo: str) -> bool:
     with publisher.connected(conninfo, "postgres") as server:
         return server.execute(IS_REPLICA).fetchone() == (False,)
 

@@ -23,12 +23,12 @@ REQUESTED = "archiver/backup-requested"
 
 def wake() -> None:
     """Schedule a backup check soon, because this server has become the primary."""
-    if folder := os.environ.get(VARIABLE):
-        _note(Path(folder)).unlink(missing_ok=True)
+    if directory := os.environ.get(VARIABLE):
+        _note(Path(directory)).unlink(missing_ok=True)
 
 
-def _note(folder: Path) -> Path:
-    return folder.with_suffix(".next")
+def _note(directory: Path) -> Path:
+    return directory.with_suffix(".next")
 
 
 class BackupTimer:
@@ -39,20 +39,20 @@ class BackupTimer:
     """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
-        folder = os.environ.get(VARIABLE, "")
-        self._folder = Path(folder) if folder else None
-        self._wishes = (data.parent / WANTED, data.parent / REQUESTED)
+        directory = os.environ.get(VARIABLE, "")
+        self._directory = Path(directory) if directory else None
+        self._markers = (data.parent / WANTED, data.parent / REQUESTED)
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
 
     def look(self) -> None:
         """Start the program if it is due. Call this every few seconds."""
-        if self._folder is None or (self._program is not None and self._program.poll() is None):
+        if self._directory is None or (self._program is not None and self._program.poll() is None):
             return
-        note = _note(self._folder)
+        note = _note(self._directory)
         if not self._is_due(note):
             return
-        command = [sys.executable, "-m", "pgherd_instance", "base-backup", "--environment", str(self._folder)]
+        command = [sys.executable, "-m", "pgherd_instance", "base-backup", "--environment", str(self._directory)]
         # A full disk or a failed fork must not stop the supervisor, and PostgreSQL with it.
         with contextlib.suppress(OSError):
             # The retry time, in case the program dies before it writes its own.
@@ -66,7 +66,7 @@ class BackupTimer:
             noted = note.stat().st_mtime
         except (OSError, ValueError):
             return True
-        return any(_written(wish) > noted for wish in self._wishes)
+        return any(_written(request) > noted for request in self._markers)
 
 
 def _written(file: Path) -> float:

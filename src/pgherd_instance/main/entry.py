@@ -19,7 +19,7 @@ from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.main import certificates, layout, pause, reexec, user, volume_lock
 from pgherd_instance.upgrade import journal
-from pgherd_instance.upgrade.journal import BETWEEN
+from pgherd_instance.upgrade.journal import UNFINISHED
 from pgherd_instance.upgrade.place import Place, kept, remove_new
 
 logger = logging.getLogger(__name__)
@@ -62,7 +62,7 @@ def main(_: Sequence[str]) -> int:
     In a container, root first switches to the user ``postgres``.
     """
     if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
-        user.leave_root(paths)
+        user.drop_root(paths)
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
     volume_lock.hold(parse(os.environ).paths.data)
@@ -82,7 +82,7 @@ def settle(environment: Environment) -> bool:
     """
     place = Place.of(environment)
     entry = journal.read(place)
-    interrupted = entry is not None and entry.phase in BETWEEN
+    interrupted = entry is not None and entry.phase in UNFINISHED
     if not interrupted:
         remove_new(place)
     moved = os.environ.pop(reexec.MOVED, "")
@@ -101,7 +101,7 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
     for note in configured.notes:
         logger.warning("%s", note)
     os.umask(0o022)
-    layout.make_folders(environment)
+    layout.create_directories(environment)
     paths = environment.paths
     if environment.pam_oauth2 and paths.root is None:
         layout.write_pam(environment)

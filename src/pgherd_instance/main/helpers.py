@@ -18,7 +18,7 @@ from pgherd_instance.upgrade import lock
 
 SOCKET = "PGHERD_ARCHIVER_SOCKET"
 """Variable with the archiver's socket. Unset without an archive."""
-PAUSE = 30.0
+ARCHIVER_RESTART_INTERVAL = 30.0
 """Minimum number of seconds between two starts of the archiver."""
 
 
@@ -32,11 +32,11 @@ class Archiver:
         self._data, self._begin = data, begin
         self._socket, self._environment = os.environ.get(SOCKET), os.environ.get(VARIABLE)
         self._process: subprocess.Popen[bytes] | None = None
-        self._started = -PAUSE
+        self._started = -ARCHIVER_RESTART_INTERVAL
 
     def look(self) -> None:
         """Start the archiver unless it is running. Call this every few seconds."""
-        if not (self._socket and self._environment) or time.monotonic() < self._started + PAUSE:
+        if not (self._socket and self._environment) or time.monotonic() < self._started + ARCHIVER_RESTART_INTERVAL:
             return
         if self._process is not None and self._process.poll() is None:
             return
@@ -49,7 +49,7 @@ class Archiver:
             )
 
 
-EVERY = 5.0
+UPGRADE_RESTART_INTERVAL = 5.0
 """Minimum number of seconds between two starts of an upgrade program, which exits at once while the server is down."""
 
 
@@ -64,17 +64,17 @@ class UpgradeHelper:
     """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
-        self._folder = data.with_name("upgrade")
+        self._directory = data.with_name("upgrade")
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
-        self._started = -EVERY
+        self._started = -UPGRADE_RESTART_INTERVAL
 
     def look(self) -> None:
         """Start the required program unless one is running. Call this every few seconds."""
         runs = self._program is not None and self._program.poll() is None
-        if runs or time.monotonic() < self._started + EVERY:
+        if runs or time.monotonic() < self._started + UPGRADE_RESTART_INTERVAL:
             return
-        if command := self._wanted():
+        if command := self._command():
             self._started = time.monotonic()
             # A failed fork must not stop the supervisor, and PostgreSQL with it.
             with contextlib.suppress(OSError):
@@ -82,9 +82,9 @@ class UpgradeHelper:
                     [sys.executable, "-m", "pgherd_instance", command], preexec_fn=self._begin
                 )
 
-    def _wanted(self) -> str:
+    def _command(self) -> str:
         """Return the command to run, or '' in the usual case that there is no marker file."""
-        if (self._folder / lock.FOLLOWS).exists():
+        if (self._directory / lock.FOLLOWS).exists():
             return "follow-upgrade"
-        published = (self._folder / lock.PUBLISHED).exists()
-        return "forget-upgrade" if published and not lock.is_held(self._folder) else ""
+        published = (self._directory / lock.PUBLISHED).exists()
+        return "forget-upgrade" if published and not lock.is_held(self._directory) else ""

@@ -50,26 +50,26 @@ os.execv({python!r}, [{python!r}, "-m", "pgherd_instance", "upgrade", *sys.argv[
 """
 
 
-def make_folders(environment: Environment) -> None:
+def create_directories(environment: Environment) -> None:
     """Create missing directories. Below a pod root, the socket directory is private, because the machine is shared."""
     paths = environment.paths
-    for folder in (paths.log, paths.run_dir, paths.certificates, paths.real(f"{paths.run}/tmp")):
-        folder.mkdir(parents=True, exist_ok=True)
-    make_socket_folder(environment)
-    _make_data_folder(paths.data)
+    for directory in (paths.log, paths.run_dir, paths.certificates, paths.real(f"{paths.run}/tmp")):
+        directory.mkdir(parents=True, exist_ok=True)
+    create_socket_directory(environment)
+    _create_data_directory(paths.data)
     make_log_files(paths.log, hourly=environment.hourly_logs)
 
 
-def make_socket_folder(environment: Environment) -> None:
+def create_socket_directory(environment: Environment) -> None:
     paths = environment.paths
     sockets, promised = paths.sockets(environment.port), paths.run_dir / "postgresql"
     sockets.mkdir(parents=True, exist_ok=True)
     if sockets != promised:
-        for folder in (sockets.parent, sockets):
-            owner = folder.lstat()
+        for directory in (sockets.parent, sockets):
+            owner = directory.lstat()
             if not stat.S_ISDIR(owner.st_mode) or owner.st_uid != os.getuid():
-                raise ConfigurationError(str(folder), "belongs to another user", "remove it")
-            folder.chmod(0o700)
+                raise ConfigurationError(str(directory), "belongs to another user", "remove it")
+            directory.chmod(0o700)
         _replace_by_link(promised, sockets)
     elif paths.root is not None:
         sockets.chmod(0o700)
@@ -83,7 +83,7 @@ def _replace_by_link(promised: Path, sockets: Path) -> None:
     _link(promised, sockets)
 
 
-def _make_data_folder(data: Path) -> None:
+def _create_data_directory(data: Path) -> None:
     """Create the data directory. PostgreSQL refuses one that another user owns, so report that here with a fix."""
     data.mkdir(parents=True, exist_ok=True)
     owner, user = data.stat().st_uid, os.getuid()
@@ -128,9 +128,9 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
     for archive in (OWN, CLONE, STANDBY):
         found = wal_environment.variables(environment, archive, major)
         if found:
-            wal_environment.write(wal_environment.folder(environment, archive), found)
+            wal_environment.write(wal_environment.directory(environment, archive), found)
     own = wal_environment.variables(environment, OWN, major)
-    buckets, place = environment.variables.get(wal_environment.FOLDER), own.get("WALG_FILE_PREFIX", "")
+    buckets, place = environment.variables.get(wal_environment.BUCKETS_DIRECTORY), own.get("WALG_FILE_PREFIX", "")
     # Never create the root of all archives: it may be an unmounted volume.
     if buckets and place.startswith(buckets) and Path(buckets).is_dir():
         Path(place).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -138,7 +138,7 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
         _write_clone_pgpass(environment)
     if not own:
         return {}
-    known = {backup_timer.VARIABLE: str(wal_environment.folder(environment, OWN))}
+    known = {backup_timer.VARIABLE: str(wal_environment.directory(environment, OWN))}
     if archive_settings.problem(environment, major):
         # The base backup program reports the problem in the cluster's status.
         return known
@@ -171,14 +171,16 @@ def _link(link: Path, target: Path) -> None:
         return
 
 
-def write_scripts(folder: Path) -> None:
+def write_scripts(directory: Path) -> None:
     """Write the contract's scripts, and the SQL that ``pgextwlist`` runs after CREATE EXTENSION (spec instance 1.8)."""
     for name, command in SCRIPTS.items():
-        _program(folder / name, f'exec {shlex.quote(sys.executable)} -m pgherd_instance {command} "$@"')
-    _program(folder / RESTORE, f'exec {shlex.quote(sys.executable)} -m pgarchive wal-fetch "$@"')
-    _write(folder / "inplace_upgrade.py", UPGRADE.format(python=sys.executable, path=os.environ.get("PYTHONPATH", "")))
+        _program(directory / name, f'exec {shlex.quote(sys.executable)} -m pgherd_instance {command} "$@"')
+    _program(directory / RESTORE, f'exec {shlex.quote(sys.executable)} -m pgarchive wal-fetch "$@"')
+    _write(
+        directory / "inplace_upgrade.py", UPGRADE.format(python=sys.executable, path=os.environ.get("PYTHONPATH", ""))
+    )
     for script in resources.files(bootstrap).joinpath("after_create").iterdir():
-        file = folder / script.name.removesuffix(".sql") / "after-create.sql"
+        file = directory / script.name.removesuffix(".sql") / "after-create.sql"
         file.parent.mkdir(exist_ok=True)
         file.write_text(script.read_text())
 
@@ -200,7 +202,7 @@ def write_user_programs(environment: Environment, bin_dir: str) -> None:
     _program(paths.user_programs / "patronictl", patronictl, settings)
     _program(paths.user_programs / "envdir", ENVDIR)
     archive = shlex.join([sys.executable, "-m", "pgarchive"])
-    own = shlex.quote(str(wal_environment.folder(environment, OWN)))
+    own = shlex.quote(str(wal_environment.directory(environment, OWN)))
     _program(paths.user_programs / "pgarchive", f'exec {archive} --environment {own} "$@"')
     _program(paths.user_programs / "wal-g", f'exec {archive} wal-g "$@"')
     request = shlex.join([sys.executable, "-m", "pgherd_instance", "request-backup"])

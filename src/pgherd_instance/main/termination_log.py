@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
-LONGEST = 500
+MAX_LENGTH = 500
 """Maximum length of a reason, which has to fit in one line of a status."""
 READ_AT_MOST = 1 << 20
 _LINE = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|CONTEXT):\s+(.*)")
@@ -31,7 +31,7 @@ def of_lines(lines: Iterable[str]) -> str:
 
     Errors in a configuration file are logged as ``LOG``. The ``FATAL`` after them only says that there were errors.
     """
-    faults: list[str] = []
+    errors: list[str] = []
     reason: list[str] = []
     for line in lines:
         match = _LINE.search(line)
@@ -39,12 +39,12 @@ def of_lines(lines: Iterable[str]) -> str:
             continue
         severity, text = match[1], match[2].strip()
         if severity in _ENDS_A_START:
-            reason = [*(faults if "contains errors" in text else ()), text]
+            reason = [*(errors if "contains errors" in text else ()), text]
         elif severity in ("DETAIL", "HINT") and reason:
             reason.append(text)
         elif severity in ("LOG", "ERROR") and not reason:
-            faults.append(text)
-    return shown(reason)
+            errors.append(text)
+    return one_line(reason)
 
 
 def of_rows(rows: Iterable[Sequence[str]]) -> str:
@@ -52,31 +52,31 @@ def of_rows(rows: Iterable[Sequence[str]]) -> str:
     reason = ""
     for row in rows:
         if len(row) > _BACKEND and row[_SEVERITY] in _ENDS_A_START and row[_BACKEND] in _STARTING:
-            reason = shown([row[_MESSAGE], row[_DETAIL], row[_HINT]])
+            reason = one_line([row[_MESSAGE], row[_DETAIL], row[_HINT]])
     return reason
 
 
-def shown(sentences: Iterable[str]) -> str:
+def one_line(sentences: Iterable[str]) -> str:
     """Join the sentences into one line, with passwords masked and the length limited."""
     text = "; ".join(" ".join(sentence.split()) for sentence in sentences if sentence)
     text = _PASSWORD.sub(r"\1***", text)
-    return text if len(text) <= LONGEST else f"{text[: LONGEST - 1]}…"
+    return text if len(text) <= MAX_LENGTH else f"{text[: MAX_LENGTH - 1]}…"
 
 
-def sizes(folder: Path) -> Mapping[Path, int]:
+def sizes(directory: Path) -> Mapping[Path, int]:
     """Return the sizes of PostgreSQL's log files, for comparison after a start."""
     found = {}
     with contextlib.suppress(OSError):
-        for file in folder.iterdir():
+        for file in directory.iterdir():
             with contextlib.suppress(OSError):
                 found[file] = file.stat().st_size
     return found
 
 
-def of_files(folder: Path, before: Mapping[Path, int]) -> str:
+def of_files(directory: Path, before: Mapping[Path, int]) -> str:
     """Extract the reason from the log entries written since ``before``."""
     reason = ""
-    for file, size in sizes(folder).items():
+    for file, size in sizes(directory).items():
         # A file that shrank was truncated by log rotation.
         begin = before.get(file, 0) if size >= before.get(file, 0) else 0
         if size == begin:
@@ -106,7 +106,7 @@ def termination_log() -> Path:
     return Path(os.environ.get("PGHERD_POD_ROOT") or "/", "dev/termination-log")
 
 
-def leave(reason: str) -> None:
+def write(reason: str) -> None:
     """Set the container's termination message. An empty reason clears it."""
     with contextlib.suppress(OSError), termination_log().open("r+") as file:
         file.truncate()

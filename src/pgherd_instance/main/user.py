@@ -47,8 +47,8 @@ def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
             ) from None
 
 
-def leave_root(paths: Paths, *words: str) -> NoReturn:
-    """Hand the writable directories to ``postgres``, and re-execute as that user with the arguments ``words``.
+def drop_root(paths: Paths, *arguments: str) -> NoReturn:
+    """Hand the writable directories to ``postgres``, and re-execute as that user with the arguments ``arguments``.
 
     :raises ConfigurationError: the user does not exist, or root lacks the necessary capabilities.
     """
@@ -57,14 +57,14 @@ def leave_root(paths: Paths, *words: str) -> NoReturn:
     except KeyError:
         raise ConfigurationError("the container's user", f"is root, and {NAME} is unknown", "use our image") from None
     try:
-        for folder in (paths.run_dir, paths.certificates, paths.real(paths.pgroot), paths.log, paths.data):
-            folder.mkdir(parents=True, exist_ok=True)
+        for directory in (paths.run_dir, paths.certificates, paths.real(paths.pgroot), paths.log, paths.data):
+            directory.mkdir(parents=True, exist_ok=True)
         os.chown(paths.run_dir, found.pw_uid, found.pw_gid)
         for tree in (paths.certificates, paths.real(paths.pgroot), paths.log, paths.data):
-            give(tree, found.pw_uid, found.pw_gid)
-        command = stepping_down(found, os.getgroups(), can_drop=_has_capability(_CAN_DROP))
+            chown_tree(tree, found.pw_uid, found.pw_gid)
+        command = setpriv_command(found, os.getgroups(), can_drop=_has_capability(_CAN_DROP))
         sys.stderr.flush()
-        os.execvp(command[0], [*command, *words])
+        os.execvp(command[0], [*command, *arguments])
     except OSError as error:
         raise ConfigurationError(
             "the container's user",
@@ -73,14 +73,14 @@ def leave_root(paths: Paths, *words: str) -> NoReturn:
         ) from None
 
 
-def give(tree: Path, uid: int, gid: int) -> int:
+def chown_tree(tree: Path, uid: int, gid: int) -> int:
     """Change the owner of a directory tree, and return the number of changed entries.
 
     Symbolic links are never followed, even if a sidecar replaces a directory with one during the walk.
     """
     changed = 0
-    for _, folders, files, fd in os.fwalk(tree, follow_symlinks=False):
-        for name in (".", *folders, *files):
+    for _, directories, files, fd in os.fwalk(tree, follow_symlinks=False):
+        for name in (".", *directories, *files):
             try:
                 owner = os.stat(name, dir_fd=fd, follow_symlinks=False)
                 if (owner.st_uid, owner.st_gid) != (uid, gid):
@@ -91,7 +91,7 @@ def give(tree: Path, uid: int, gid: int) -> int:
     return changed
 
 
-def stepping_down(found: pwd.struct_passwd, groups: Sequence[int], *, can_drop: bool) -> list[str]:
+def setpriv_command(found: pwd.struct_passwd, groups: Sequence[int], *, can_drop: bool) -> list[str]:
     """Return the command that runs the main program as ``postgres``.
 
     It keeps the pod's groups except root's, because certificates are readable through ``fsGroup``.

@@ -39,8 +39,8 @@ def install() -> None:
         return str(handle(self))
 
     def bootstrap_again(self: Any) -> Any:
-        note = new_data.makes_cluster(Path(self.state_handler.data_dir))
-        if note.exists() and not is_made_elsewhere(self):
+        note = new_data.bootstrap_marker(Path(self.state_handler.data_dir))
+        if note.exists() and not is_bootstrapped_elsewhere(self):
             if self.cluster.is_unlocked() and self.cluster.initialize == "" and not self.dcs.cancel_initialization():
                 return "could not release the initialize key of the interrupted bootstrap yet"
             note.unlink()
@@ -52,7 +52,7 @@ def install() -> None:
 
     def give_up(self: Any) -> None:
         # From now on the key may belong to another member.
-        new_data.makes_cluster(Path(self.state_handler.data_dir)).unlink(missing_ok=True)
+        new_data.bootstrap_marker(Path(self.state_handler.data_dir)).unlink(missing_ok=True)
         cancel(self)
 
     Ha._handle_dcs_error = handle_unless_bootstrapping
@@ -61,7 +61,7 @@ def install() -> None:
     Postgresql.initdb = initdb
 
 
-def is_made_elsewhere(ha: Any) -> bool:
+def is_bootstrapped_elsewhere(ha: Any) -> bool:
     """Return True if another member may be bootstrapping. Waiting members report ``stopped``, new pods nothing."""
     others = (member for member in ha.cluster.members if member.name != ha.state_handler.name)
     return any(member.data.get("state") not in (None, "stopped") for member in others)
@@ -70,15 +70,15 @@ def is_made_elsewhere(ha: Any) -> bool:
 def initdb(self: Any, *options: str, **others: Any) -> bool:
     """Run ``initdb`` as Patroni does, but in the staging directory."""
     data = Path(self.data_dir)
-    folder = new_data.unfinished(data)
-    new_data.empty(folder)
+    directory = new_data.staging(data)
+    new_data.empty(directory)
     # The instructions would name the staging directory.
-    command = [self.pgcommand("initdb"), *options, "--no-instructions", str(folder)]
+    command = [self.pgcommand("initdb"), *options, "--no-instructions", str(directory)]
     if subprocess.call(command, **others):
         return False
     # A separate process keeps the archive libraries out of Patroni's memory.
     if backup_timer.VARIABLE in os.environ and subprocess.call(
-        [sys.executable, "-m", "pgherd_instance", "begin-timeline", str(folder)]
+        [sys.executable, "-m", "pgherd_instance", "begin-timeline", str(directory)]
     ):
         return False
     new_data.complete(data)

@@ -42,13 +42,13 @@ class LastStart:
     def __init__(self) -> None:
         self._lines: deque[str] = deque(maxlen=KEPT_LINES)
         self._reader: threading.Thread | None = None
-        self._folder = Path()
+        self._directory = Path()
         self._sizes: Mapping[Path, int] = {}
 
-    def begin(self, folder: Path) -> None:
+    def begin(self, directory: Path) -> None:
         """Begin a new start, given the directory of PostgreSQL's log files."""
         self._lines = deque(maxlen=KEPT_LINES)
-        self._folder, self._sizes = folder, termination_log.sizes(folder)
+        self._directory, self._sizes = directory, termination_log.sizes(directory)
 
     def listen(self, pipe: Connection) -> None:
         """Copy the pipe's output until PostgreSQL and its logging collector have exited."""
@@ -67,7 +67,7 @@ class LastStart:
         """Return why the start failed, or '' if no reason was logged."""
         if self._reader is not None:
             self._reader.join(timeout=0.5)
-        return termination_log.of_files(self._folder, self._sizes) or termination_log.of_lines(tuple(self._lines))
+        return termination_log.of_files(self._directory, self._sizes) or termination_log.of_lines(tuple(self._lines))
 
 
 def install() -> None:
@@ -81,7 +81,7 @@ def install() -> None:
         last.begin(Path(self.data_dir, str(parameters.get("log_directory") or "log")))
         started = start(self, *arguments, **options)
         if started:
-            termination_log.leave("")
+            termination_log.write("")
         return started
 
     def launch_heard(command: str, data: str, configuration: str, options: list[str]) -> Any:
@@ -99,12 +99,12 @@ def install() -> None:
     def with_reason(self: Any) -> dict[str, Any]:
         reason = last.reason() if self.state_handler.state in DOWN else ""
         if reason:
-            termination_log.leave(f"PostgreSQL does not start: {reason}")
+            termination_log.write(f"PostgreSQL does not start: {reason}")
         return {**tags(self), **({TAG: reason} if reason else {})}
 
     def give_up(self: Any) -> None:
         if reason := last.reason():
-            termination_log.leave(f"PostgreSQL does not start: {reason}")
+            termination_log.write(f"PostgreSQL does not start: {reason}")
         cancel(self)
 
     postmaster.PostmasterProcess.start = staticmethod(launch_heard)

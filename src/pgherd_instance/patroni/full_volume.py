@@ -23,7 +23,7 @@ from pgherd_instance.data import disk_space
 logger = logging.getLogger(__name__)
 
 TAG = "volume"
-EVERY = 1.0
+POLL_INTERVAL = 1.0
 PARAMETER = "default_transaction_read_only"
 END_WRITERS = """
 SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity
@@ -35,7 +35,7 @@ class Guard:
     """Watches the volume. ``refuses`` is the desired read-only state, and ``applied`` is the one PostgreSQL has."""
 
     def __init__(self) -> None:
-        self.refuses = self.told = False
+        self.refuses = self.applied = False
         self._growth = disk_space.Growth()
         self._volume: disk_space.Volume | None = None
         self._thread: threading.Thread | None = None
@@ -47,15 +47,15 @@ class Guard:
             self._thread.start()
 
     def _run(self, ha: Any) -> None:
-        folder = Path(ha.state_handler.data_dir).parent
+        directory = Path(ha.state_handler.data_dir).parent
         while True:
             try:
-                self._look(ha, disk_space.measure(folder))
+                self._observe(ha, disk_space.measure(directory))
             except OSError as error:
-                logger.warning("cannot measure the free space of %s: %s", folder, error.strerror)
-            time.sleep(EVERY)
+                logger.warning("cannot measure the free space of %s: %s", directory, error.strerror)
+            time.sleep(POLL_INTERVAL)
 
-    def _look(self, ha: Any, volume: disk_space.Volume) -> None:
+    def _observe(self, ha: Any, volume: disk_space.Volume) -> None:
         self._volume = volume
         self._growth.note(volume, datetime.now(UTC))
         refuses = volume.refuses_writes(already=self.refuses)
@@ -71,17 +71,22 @@ class Guard:
         """
         if ha.state_handler.bootstrapping:
             return
-        told = self.told
+        applied = self.applied
         try:
-            if self.refuses != told:
-                self.told = self.refuses
+            if self.refuses != applied:
+                self.applied = self.refuses
                 ha.state_handler.reload_config(ha.patroni.config["postgresql"])
-                verb = "is read-only: its volume is nearly full" if self.told else "accepts writes again"
+                verb = "is read-only: its volume is nearly full" if self.applied else "accepts writes again"
                 logger.warning("the database %s", verb)
-            elif told and self._volume is not None and self._volume.ends_writers and ha.state_handler.is_primary():
+            elif (
+                applied
+                and self._volume is not None
+                and self._volume.terminates_writers
+                and ha.state_handler.is_primary()
+            ):
                 ha.state_handler.query(END_WRITERS)
         except Exception as error:
-            self.told = told
+            self.applied = applied
             logger.warning("cannot apply the read-only state for the free disk space: %s", error)
 
     def tag(self) -> dict[str, Any]:
@@ -89,7 +94,7 @@ class Guard:
         if self._volume is None:
             return {}
         full = self._growth.full_at(datetime.now(UTC))
-        return {TAG: disk_space.tag(self._volume, full, read_only=self.told)}
+        return {TAG: disk_space.tag(self._volume, full, read_only=self.applied)}
 
 
 def install() -> None:
@@ -97,7 +102,7 @@ def install() -> None:
     guard = Guard()
     cycle, tags, parameters = Ha.run_cycle, Ha.get_effective_tags, ConfigHandler.get_server_parameters
 
-    def with_a_look(self: Any) -> Any:
+    def guarded_cycle(self: Any) -> Any:
         guard.watch(self)
         result = cycle(self)
         guard.apply(self)
@@ -108,9 +113,9 @@ def install() -> None:
 
     def read_only_when_full(self: Any, config: Any) -> Any:
         found = parameters(self, config)
-        if guard.told:
+        if guard.applied:
             found[PARAMETER] = "on"
         return found
 
-    Ha.run_cycle, Ha.get_effective_tags = with_a_look, with_volume
+    Ha.run_cycle, Ha.get_effective_tags = guarded_cycle, with_volume
     ConfigHandler.get_server_parameters = read_only_when_full

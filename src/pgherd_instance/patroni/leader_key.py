@@ -28,7 +28,7 @@ def install() -> None:
         release = self.dcs.delete_leader
 
         def release_if_received(leader: Any, last_lsn: int | None = None) -> bool:
-            if costs_nothing(self, last_lsn):
+            if failover_is_lossless(self, last_lsn):
                 return bool(release(leader, last_lsn))
             logger.warning(
                 "no replica has received everything: keeping the leader key for a restart, until the ttl expires"
@@ -41,7 +41,7 @@ def install() -> None:
     Ha.shutdown = keeping_the_key
 
 
-def costs_nothing(ha: Any, last_lsn: int | None) -> bool:
+def failover_is_lossless(ha: Any, last_lsn: int | None) -> bool:
     """Return True if a failover loses no commit. ``last_lsn`` is the end of the WAL, or None if unknown."""
     if ha.is_synchronous_mode() or ha.is_standby_cluster():
         return True

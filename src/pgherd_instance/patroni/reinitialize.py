@@ -57,8 +57,8 @@ def install() -> None:
         if self._state == REWIND_STATUS.NOT_NEED and isinstance(leader, Leader):
             self._state = compare(self, leader)
 
-    def handle_or_renew(self: Any) -> Any:
-        return handle(self) or (renew(self) if self._rewind.failed else None)
+    def handle_or_reinitialize(self: Any) -> Any:
+        return handle(self) or (reinitialize(self) if self._rewind.failed else None)
 
     def tags_with_obstacle(self: Any) -> dict[str, Any]:
         obstacle = getattr(self, OBSTACLE, "") if self._rewind.failed else ""
@@ -67,18 +67,18 @@ def install() -> None:
     def run_cycle(self: Any) -> Any:
         message = cycle(self)
         is_at_work = self._async_executor.busy or self.state_handler.is_running()
-        if is_at_work or not is_torn(Path(self.state_handler.data_dir)):
+        if is_at_work or not lacks_control_file(Path(self.state_handler.data_dir)):
             return message
         self._rewind._state = REWIND_STATUS.FAILED
-        return renew(self) or message
+        return reinitialize(self) or message
 
     Ha._run_cycle = run_cycle
     Rewind._check_timeline_and_lsn = check_history
-    Ha._handle_rewind_or_reinitialize = handle_or_renew
+    Ha._handle_rewind_or_reinitialize = handle_or_reinitialize
     Ha.get_effective_tags = tags_with_obstacle
 
 
-def is_torn(data: Path) -> bool:
+def lacks_control_file(data: Path) -> bool:
     """Return True if the control file is missing, because a copy was interrupted or the file was deleted."""
     return (data / "PG_VERSION").exists() and not (data / "global/pg_control").exists()
 
@@ -114,7 +114,7 @@ def is_archived(postgresql: Any, command: str, name: str) -> bool:
     return bool(status == 0)
 
 
-def renew(ha: Any) -> str | None:
+def reinitialize(ha: Any) -> str | None:
     """Reinitialize if that is safe. Return the cycle's log message, or None to leave the decision to Patroni."""
     leader = ha.cluster.leader
     if ha.is_paused() or ha.is_standby_cluster() or not (leader and leader.conn_url) or ha.has_lock(False):
@@ -136,19 +136,19 @@ def find_obstacle(ha: Any, leader: Any) -> str:
     except Exception as error:  # as above
         logger.warning("leader %s cannot be copied: %s", leader.name, error)
         return f"{leader.name} does not accept writes"
-    available = room(Path(ha.state_handler.data_dir))
+    available = free_space_without(Path(ha.state_handler.data_dir))
     if available >= needed:
         return ""
     return f"a new copy needs {needed >> 20} MiB, but only {available >> 20} MiB would be free without the old data"
 
 
-def room(data: Path) -> int:
+def free_space_without(data: Path) -> int:
     """Return the number of bytes that would be free without this directory."""
     used = 0
-    for folder, _, files in os.walk(data):
+    for directory, _, files in os.walk(data):
         for name in files:
             try:
-                used += os.lstat(os.path.join(folder, name)).st_blocks * 512
+                used += os.lstat(os.path.join(directory, name)).st_blocks * 512
             except FileNotFoundError:
                 continue
     return shutil.disk_usage(data).free + used

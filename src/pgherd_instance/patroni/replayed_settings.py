@@ -26,16 +26,16 @@ logger = logging.getLogger(__name__)
 TOO_SMALL = re.compile(rb"(\w+) = \d+ is a lower setting than on the primary server, where its value was (\d+)")
 
 
-class LogFolder:
+class LogReader:
     """Reads PostgreSQL's log files incrementally."""
 
     def __init__(self) -> None:
         self._sizes: dict[Path, int] = {}
 
-    def news(self, folder: Path) -> Iterator[bytes]:
+    def news(self, directory: Path) -> Iterator[bytes]:
         """Yield the text added to each file since the last call. The first call skips existing text."""
         before, self._sizes = self._sizes, {}
-        for file in folder.glob("*"):
+        for file in directory.glob("*"):
             try:
                 with file.open("rb") as log:
                     size = os.fstat(log.fileno()).st_size
@@ -49,12 +49,12 @@ class LogFolder:
 
 def install() -> None:
     """Patch Patroni before it starts."""
-    usual, folder, needed = ConfigHandler.effective_configuration.fget, LogFolder(), dict[str, int]()
+    usual, reader, needed = ConfigHandler.effective_configuration.fget, LogReader(), dict[str, int]()
 
     def with_replayed_settings(self: Any) -> Any:
         found = usual(self)
         logs = Path(self._postgresql.data_dir) / str(found.get("log_directory") or "log")
-        failures = [match for text in folder.news(logs) for match in TOO_SMALL.findall(text)]
+        failures = [match for text in reader.news(logs) for match in TOO_SMALL.findall(text)]
         if not failures:
             needed.clear()
         for name, value in failures:

@@ -19,7 +19,7 @@ TAKE_LOCKS = frozenset({logging.__file__, queue.__file__, threading.__file__})
 """Standard modules that acquire locks in several steps."""
 WAITS = frozenset({"wait", "_wait_for_tstate_lock"})
 """Functions in those modules that may block for long. They release their locks when interrupted."""
-A_MOMENT = 0.001
+DELAY = 0.001
 """Seconds by which the signal is deferred."""
 
 
@@ -36,6 +36,6 @@ def _end(daemon: Any, _number: int, frame: FrameType | None) -> None:
         frame = frame.f_back
     if frame is not None and frame.f_code.co_filename in TAKE_LOCKS and frame.f_code.co_name not in WAITS:
         signal.signal(signal.SIGALRM, daemon.sigterm_handler)
-        signal.setitimer(signal.ITIMER_REAL, A_MOMENT)
+        signal.setitimer(signal.ITIMER_REAL, DELAY)
     elif daemon.api_sigterm():
         sys.exit()

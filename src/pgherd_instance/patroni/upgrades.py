@@ -31,8 +31,8 @@ def _exit_on_identifier_mismatch() -> None:
         try:
             return cycle(self)
         except SystemExit:
-            wanted = self.cluster.initialize if self.cluster else None
-            if wanted and self.sysid_valid(wanted) and self.state_handler.sysid != wanted:
+            desired = self.cluster.initialize if self.cluster else None
+            if desired and self.sysid_valid(desired) and self.state_handler.sysid != desired:
                 raise SystemExit(OTHER_DATA) from None
             raise
 
@@ -43,7 +43,7 @@ def _keep_upgrade_slots() -> None:
     ignores = SlotsHandler.ignore_replication_slot
 
     def ignores_ours(self: Any, cluster: Any, name: str) -> bool:
-        folder = Path(self._postgresql.data_dir).with_name("upgrade")
-        return (name.startswith(lock.SLOTS) and lock.needs_slots(folder)) or bool(ignores(self, cluster, name))
+        directory = Path(self._postgresql.data_dir).with_name("upgrade")
+        return (name.startswith(lock.SLOTS) and lock.needs_slots(directory)) or bool(ignores(self, cluster, name))
 
     SlotsHandler.ignore_replication_slot = ignores_ours

@@ -63,14 +63,14 @@ def main(_: Sequence[str]) -> int:
         for (database,) in server.execute(DATABASES).fetchall():
             try:
                 with psycopg.connect(make_conninfo(conninfo, dbname=str(database)), autocommit=True) as one:
-                    status |= not _mend(one, str(database))
+                    status |= not _repair(one, str(database))
             except psycopg.Error as error:
                 logger.error("database %s: its indexes were not checked: %s", database, str(error).strip())
                 status = 1
     return status
 
 
-def _mend(server: Server, database: str) -> bool:
+def _repair(server: Server, database: str) -> bool:
     """Repair one database. Return True if all of its indexes are now in order."""
     of_database = server.info.server_version >= 150000 and server.execute(DATABASE_DIFFERS).fetchone() == (True,)
     rows = server.execute(COLLATIONS).fetchall()

@@ -21,24 +21,24 @@ PIECE = 4 << 20
 
 def main(arguments: Sequence[str]) -> int:
     """Print the lines. Raises InstanceError if there is no log."""
-    wanted = int(arguments[0]) if arguments else 200
+    count = int(arguments[0]) if arguments else 200
     paths = parse(os.environ).paths
-    lines = last_lines(paths.real(paths.pglog), wanted)
+    lines = last_lines(paths.real(paths.pglog), count)
     if not lines:
         raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
     sys.stdout.write("".join(f"{line}\n" for line in lines))
     return 0
 
 
-def last_lines(folder: Path, wanted: int) -> Sequence[str]:
+def last_lines(directory: Path, count: int) -> Sequence[str]:
     """Return the last lines of the newest files, in chronological order."""
-    files = [file for file in folder.glob("*.*") if file.suffix in (".csv", ".log") and file.stat().st_size]
+    files = [file for file in directory.glob("*.*") if file.suffix in (".csv", ".log") and file.stat().st_size]
     found: list[str] = []
     for file in sorted(files, key=lambda file: file.stat().st_mtime, reverse=True):
         found = [*_lines(file), *found]
-        if len(found) >= wanted:
+        if len(found) >= count:
             break
-    return found[-wanted:] if wanted else []
+    return found[-count:] if count else []
 
 
 def _lines(file: Path) -> Iterator[str]:

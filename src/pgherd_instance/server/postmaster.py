@@ -40,10 +40,10 @@ def end(data: Path, *, gently: bool = False) -> bool:
     pid = find(data)
     if pid is None:
         return False
-    for number, patience in ((signal.SIGINT, FAST_SHUTDOWN), (signal.SIGQUIT, IMMEDIATE_SHUTDOWN)):
+    for number, timeout in ((signal.SIGINT, FAST_SHUTDOWN), (signal.SIGQUIT, IMMEDIATE_SHUTDOWN)):
         if number == signal.SIGQUIT or gently:
             _send(number, [pid])
-            if _has_ended(pid, data, time.monotonic() + patience):
+            if _has_ended(pid, data, time.monotonic() + timeout):
                 return True
     # Backends would survive the postmaster, so kill them too.
     _send(signal.SIGKILL, [pid, *children(pid)])

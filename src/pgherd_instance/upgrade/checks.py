@@ -15,7 +15,7 @@ from pgherd_instance.server import connection
 from pgherd_instance.upgrade import obstacles, own_extensions, slots
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.new_cluster import make
-from pgherd_instance.upgrade.pg_upgrade import complaint, pg_upgrade
+from pgherd_instance.upgrade.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.upgrade.place import Place, run
 from pgherd_instance.upgrade.store import Store, is_paused
 
@@ -31,26 +31,26 @@ class Refused(InstanceError):
     """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
-def check(place: Place, store: Store, wish: Journal, *, only: bool) -> None:
+def check(place: Place, store: Store, request: Journal, *, only: bool) -> None:
     """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
-    if not place.has(wish.target):
-        raise Refused(f"PostgreSQL {wish.target} is not installed in this pod. To fix: use an image that has it")
+    if not place.has(request.target):
+        raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
     conninfo = make_conninfo(**connection.local())
-    _require_cluster(store, wish, conninfo)
-    share = run(place, [place.program(wish.target, "pg_config"), "--sharedir"]).stdout.strip()
+    _require_cluster(store, request, conninfo)
+    share = run(place, [place.program(request.target, "pg_config"), "--sharedir"]).stdout.strip()
     if own_extensions.drop(conninfo, Path(share) / "extension"):
-        (place.folder / own_extensions.NOTE).touch()
-    problems = [*map(str, obstacles.find(conninfo, wish.target, Path(share) / "extension"))]
-    if wish.logical:
+        (place.directory / own_extensions.NOTE).touch()
+    problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
+    if request.logical:
         problems += map(str, logical_obstacles.find(conninfo))
     else:
-        problems += map(str, slots.find(conninfo, wish.source, store.permanent_slots()))
-    problems += lacking_room(place, conninfo, copies=wish.logical)
+        problems += map(str, slots.find(conninfo, request.source, store.permanent_slots()))
+    problems += check_disk_space(place, conninfo, copies=request.logical)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
-    make(place, wish.target, conninfo)
-    checked = pg_upgrade(place, wish.source, wish.target, check=True)
+    make(place, request.target, conninfo)
+    checked = pg_upgrade(place, request.source, request.target, check=True)
     if checked.returncode:
-        problems.append(complaint(checked))
+        problems.append(error_message(checked))
     if problems:
         raise Refused("; ".join(dict.fromkeys(problems)))
     if only:
@@ -58,7 +58,7 @@ def check(place: Place, store: Store, wish: Journal, *, only: bool) -> None:
 
 
 def require_leader(store: Store) -> Cluster:
-    cluster = store.look()
+    cluster = store.read()
     leader = cluster.leader.name if cluster.leader else "none"
     if leader != store.name:
         raise Refused(f"{store.name} is not the leader (current leader: {leader})")
@@ -67,10 +67,10 @@ def require_leader(store: Store) -> Cluster:
     return cluster
 
 
-def _require_cluster(store: Store, wish: Journal, conninfo: str) -> None:
+def _require_cluster(store: Store, request: Journal, conninfo: str) -> None:
     cluster = require_leader(store)
-    if len(cluster.members) != wish.members:
-        raise Refused(f"expected {wish.members} members, found {len(cluster.members)}")
+    if len(cluster.members) != request.members:
+        raise Refused(f"expected {request.members} members, found {len(cluster.members)}")
     with psycopg.connect(conninfo, autocommit=True) as server:
         lags = server.execute(
             "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
@@ -87,20 +87,20 @@ def keeper(place: Place, store: Store) -> tuple[str, str]:
 
     All volumes of a cluster have the same size, so the local free space stands for the replica's.
     """
-    replicas = [str(member.name) for member in store.look().members if member.name != store.name]
+    replicas = [str(member.name) for member in store.read().members if member.name != store.name]
     with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
         row = server.execute(DATABASES).fetchone()
     needed = int(str(row[0] if row else 0)) + NEW_CATALOGS
     if not replicas:
         return "", "there is no replica"
-    if tablespaces.are_there(place.data):
+    if tablespaces.exist(place.data):
         return "", "a second copy would need the same tablespace directories"
-    if not disk_space.measure(place.data.parent).takes(needed):
+    if not disk_space.measure(place.data.parent).has_space_for(needed):
         return "", "the volumes have no space for a second copy"
     return max(replicas, key=lambda name: (len(name), name)), ""
 
 
-def lacking_room(place: Place, conninfo: str, *, copies: bool) -> list[str]:
+def check_disk_space(place: Place, conninfo: str, *, copies: bool) -> list[str]:
     """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()

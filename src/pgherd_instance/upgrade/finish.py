@@ -56,12 +56,12 @@ def main(_: Sequence[str]) -> int:
         passwords.keep(make_conninfo(**server), connection.roles())
         _end(place, entry, f"restored to {entry.moment}", patroni)
         return 0
-    complaints = _update_extensions(make_conninfo(**server))
+    errors = _update_extensions(make_conninfo(**server))
     if not entry.logical:  # a logical upgrade collects them before the switch
-        complaints += update_statistics(server, entry.target)
+        errors += update_statistics(server, entry.target)
     remove(place.old)
     since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
-    message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *complaints])
+    message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
     _end(place, entry, message, patroni)
     return 0
 
@@ -75,7 +75,7 @@ def _end(place: Place, entry: Journal, message: str, patroni: Mapping[str, Any])
 
 def _update_extensions(conninfo: str) -> list[str]:
     """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
-    complaints = []
+    errors = []
     with psycopg.connect(conninfo, autocommit=True) as server:
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
     for database in databases:
@@ -85,11 +85,11 @@ def _update_extensions(conninfo: str) -> list[str]:
                 try:
                     server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(extension)))
                 except psycopg.Error as error:
-                    complaints.append(
+                    errors.append(
                         f"extension {extension} of {database}: {error.diag.message_primary or str(error).strip()}"
                     )
-                    logger.warning("%s", complaints[-1])
-    return complaints
+                    logger.warning("%s", errors[-1])
+    return errors
 
 
 def _ask_for_a_backup(place: Place) -> None:
@@ -112,9 +112,9 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
 
 def update_statistics(server: dict[str, str], major: str) -> list[str]:
     """Analyze all databases and return the errors. ``server`` has libpq keywords."""
-    environment, complaints = {**os.environ, "PGPASSWORD": server.pop("password")}, []
+    environment, errors = {**os.environ, "PGPASSWORD": server.pop("password")}, []
     for options in analyze_options(major):
         analyze = ["vacuumdb", "--all", *options, "--quiet", "--maintenance-db", make_conninfo(**server)]
         if status := subprocess.run(analyze, env=environment, stdin=subprocess.DEVNULL).returncode:
-            complaints.append(f"vacuumdb --all {' '.join(options)} exited with status {status}; run it again")
-    return complaints
+            errors.append(f"vacuumdb --all {' '.join(options)} exited with status {status}; run it again")
+    return errors

@@ -78,20 +78,20 @@ def follow(place: Place, store: Store) -> None:
     """
     waits = False
     while True:
-        cluster = store.look()
-        wanted, own = cluster.initialize or "", identifier(place, place.data)
-        if takes_copy(place, wanted, own):
+        cluster = store.read()
+        desired, own = cluster.initialize or "", identifier(place, place.data)
+        if takes_copy(place, desired, own):
             return
-        if not wanted.isdigit() or own in ("", wanted):
+        if not desired.isdigit() or own in ("", desired):
             if waits:
                 store.forget_position()
             return
-        returning = (folder for folder in kept(place) if not is_spare(folder))
-        former = next((folder for folder in returning if identifier(place, folder) == wanted), None)
-        if former is not None:
-            _come_back(place, store, former)
+        returning = (directory for directory in kept(place) if not is_spare(directory))
+        previous = next((directory for directory in returning if identifier(place, directory) == desired), None)
+        if previous is not None:
+            _swap_in_kept(place, store, previous)
             return
-        leader = _leader(place, cluster, wanted)
+        leader = _leader(place, cluster, desired)
         if leader is not None:
             with leader.server:
                 _join(place, store, own, leader)
@@ -99,24 +99,24 @@ def follow(place: Place, store: Store) -> None:
         if not waits:
             logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
             # If the leader and the new data are lost, the user can roll back to this data.
-            store.tell_former_data(major_of(place.data), own)
+            store.report_previous_data(major_of(place.data), own)
         waits = True
         wait()
 
 
-def takes_copy(place: Place, wanted: str, own: str) -> bool:
+def takes_copy(place: Place, desired: str, own: str) -> bool:
     """Swap in the copy from :mod:`pgherd_instance.logical_upgrade.replica_copies` if it matches, and return True.
 
     A copy that does not match is removed. While the DCS has no identifier, both directories are kept.
     """
-    note = place.folder / COPY
-    if not note.exists() or not wanted.isdigit():
+    note = place.directory / COPY
+    if not note.exists() or not desired.isdigit():
         return False
     copy = place.data.with_name(note.read_text())
-    fits = own != wanted and identifier(place, copy) == wanted
+    fits = own != desired and identifier(place, copy) == desired
     if fits:
         logger.info("switching to the local copy of PostgreSQL %s", major_of(copy))
-        lineage.write(copy, (*lineage.read(place.data), own, wanted))
+        lineage.write(copy, (*lineage.read(place.data), own, desired))
         _exchange(place, Journal(Phase.EXCHANGE, major_of(place.data), major_of(copy)), copy, place.old)
     else:
         remove(copy)
@@ -124,30 +124,30 @@ def takes_copy(place: Place, wanted: str, own: str) -> bool:
     return fits
 
 
-def tell(place: Place, store: Store) -> None:
+def report_kept_data(place: Place, store: Store) -> None:
     """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this."""
-    former = min(kept(place), key=is_spare, default=None)
+    previous = min(kept(place), key=is_spare, default=None)
     # Replication to the previous version starts shortly after this.
-    state = CATCHES_UP if (place.folder / FOLLOWS).exists() else ""
-    told = (major_of(former), identifier(place, former), state) if former else ("", "")
-    store.tell_former_data(*told, spare=former is not None and is_spare(former))
+    state = CATCHES_UP if (place.directory / FOLLOWS).exists() else ""
+    report = (major_of(previous), identifier(place, previous), state) if previous else ("", "")
+    store.report_previous_data(*report, spare=previous is not None and is_spare(previous))
 
 
-def _come_back(place: Place, store: Store, folder: Path) -> None:
+def _swap_in_kept(place: Place, store: Store, directory: Path) -> None:
     """Swap in the kept data, and clear the DCS state that would keep this member from becoming the leader."""
-    present, former = major_of(place.data), major_of(folder)
-    logger.warning("switching to the kept data of PostgreSQL %s", former)
+    current, previous = major_of(place.data), major_of(directory)
+    logger.warning("switching to the kept data of PostgreSQL %s", previous)
     own = identifier(place, place.data)
-    lineage.write(folder, (*lineage.read(place.data), *lineage.read(folder), own, identifier(place, folder)))
+    lineage.write(directory, (*lineage.read(place.data), *lineage.read(directory), own, identifier(place, directory)))
     # After a restore, both have the same version, so the name needs the identifier.
-    aside = place.kept(own if present == former else present)
-    _exchange(place, Journal(Phase.EXCHANGE, present, former), folder, aside)
+    aside = place.kept(own if current == previous else current)
+    _exchange(place, Journal(Phase.EXCHANGE, current, previous), directory, aside)
     store.forget_position()
     store.forget_synchronous()
-    tell(place, store)
+    report_kept_data(place, store)
 
 
-def _leader(place: Place, cluster: Cluster, wanted: str) -> Leader | None:
+def _leader(place: Place, cluster: Cluster, desired: str) -> Leader | None:
     """Connect to the leader. Return None unless it accepts writes and has the expected system identifier."""
     member = cluster.leader.member if cluster.leader else None
     if member is None or not member.conn_url:
@@ -161,7 +161,7 @@ def _leader(place: Place, cluster: Cluster, wanted: str) -> Leader | None:
             connect_timeout=5,
             autocommit=True,
         )
-        row = server.execute(ABOUT, (int(wanted),)).fetchone()
+        row = server.execute(ABOUT, (int(desired),)).fetchone()
     except psycopg.Error as error:
         logger.info("leader %s: %s", member.name, str(error).strip())
         return None
@@ -179,25 +179,25 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
     if replaced is not None and replaced.identifier == own and not place.spare(own).exists():
         _keep_replaced(place, own, leader)
         return
-    present = major_of(place.data)
-    entry = Journal(Phase.EXCHANGE, present, leader.major)
-    described = leader.whole(f"../{place.folder.name}/{snapshot.LINKS}")
+    current = major_of(place.data)
+    entry = Journal(Phase.EXCHANGE, current, leader.major)
+    described = leader.whole(f"../{place.directory.name}/{snapshot.LINKS}")
     description: Mapping[str, Any] = json.loads(described) if described else {}
     fits = bool(description) and description["identifiers"][0] == own
-    returns = int(present) > int(leader.major)
+    returns = int(current) > int(leader.major)
     keeps = returns or (fits and description["keeper"] == store.name)
-    if keeps and disk_space.measure(place.data.parent).takes(leader.size + WAL):
-        logger.warning("keeping the data of PostgreSQL %s; copying the leader", present)
-        for folder in kept(place):
-            remove(folder)
-        place.data.rename(place.kept(present))
+    if keeps and disk_space.measure(place.data.parent).has_space_for(leader.size + WAL):
+        logger.warning("keeping the data of PostgreSQL %s; copying the leader", current)
+        for directory in kept(place):
+            remove(directory)
+        place.data.rename(place.kept(current))
         journal.sync(place.data.parent)
         return
     if fits and not returns and _stopped_at(place, description["checkpoint"]) and _build(place, leader, description):
         _exchange(place, entry, place.new, place.old)
-        logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, present)
+        logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
         return
-    logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", present)
+    logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", current)
     # Its hard links would keep the old files' space allocated.
     remove(place.new)
     remove(place.old)
@@ -207,7 +207,7 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
 
 def _keep_replaced(place: Place, own: str, leader: Leader) -> None:
     """Keep the local data as a spare. It may have rows that no other member has, so it is never deleted here."""
-    if not disk_space.measure(place.data.parent).takes(leader.size + WAL):
+    if not disk_space.measure(place.data.parent).has_space_for(leader.size + WAL):
         raise ConfigurationError(
             str(place.data),
             "was replaced by a restore, and the volume has no space for the restored data next to it",
@@ -252,7 +252,7 @@ def _build(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool
 def _link(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool:
     remove(place.new)
     place.new.mkdir(mode=0o700)
-    with tarfile.open(fileobj=_Remote(leader, f"../{place.folder.name}/{snapshot.FILES}"), mode="r|") as archive:
+    with tarfile.open(fileobj=_Remote(leader, f"../{place.directory.name}/{snapshot.FILES}"), mode="r|") as archive:
         # Trusted, because our own leader wrote it. Python before 3.11.4 has no filters.
         archive.extraction_filter = getattr(tarfile, "fully_trusted_filter", None)
         archive.extractall(place.new)

@@ -28,7 +28,7 @@ class Phase(StrEnum):
     LINKED = "linked"
     """The new data is complete."""
     EXCHANGE = "exchange"
-    """The folders are being renamed."""
+    """The directories are being renamed."""
     ANNOUNCE = "announce"
     """The data is in place. Its identifier has to be written to the DCS."""
     RETURN = "return"
@@ -39,8 +39,8 @@ class Phase(StrEnum):
     FAILED = "failed"
 
 
-BETWEEN = frozenset(Phase) - {Phase.FINISH, Phase.DONE, Phase.FAILED}
-"""Phases in which the data folder must not be started as it is."""
+UNFINISHED = frozenset(Phase) - {Phase.FINISH, Phase.DONE, Phase.FAILED}
+"""Phases in which the data directory must not be started as it is."""
 
 
 @dataclass(frozen=True)
@@ -110,7 +110,7 @@ def age(place: Place) -> float:
 
 def write(place: Place, journal: Journal) -> Journal:
     """Write the journal durably."""
-    durably(_file(place), json.dumps(asdict(journal)))
+    write_durably(_file(place), json.dumps(asdict(journal)))
     return journal
 
 
@@ -126,7 +126,7 @@ def exchange(place: Place, entry: Journal) -> None:
         sync(place.data.parent)
 
 
-def durably(file: Path, text: str) -> None:
+def write_durably(file: Path, text: str) -> None:
     """Replace the file atomically and durably."""
     file.parent.mkdir(mode=0o700, exist_ok=True)
     aside = file.with_name(f"{file.name}.new")
@@ -138,9 +138,9 @@ def durably(file: Path, text: str) -> None:
     sync(file.parent)
 
 
-def sync(folder: Path) -> None:
+def sync(directory: Path) -> None:
     """Make renames in this directory durable."""
-    descriptor = os.open(folder, os.O_RDONLY)
+    descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)
     finally:
@@ -148,4 +148,4 @@ def sync(folder: Path) -> None:
 
 
 def _file(place: Place) -> Path:
-    return place.folder / "journal.json"
+    return place.directory / "journal.json"

@@ -23,4 +23,4 @@ def read(data: Path) -> tuple[str, ...]:
 
 
 def write(data: Path, identifiers: Iterable[str]) -> None:
-    journal.durably(data / FILE, "\n".join(dict.fromkeys(identifiers)) + "\n")
+    journal.write_durably(data / FILE, "\n".join(dict.fromkeys(identifiers)) + "\n")

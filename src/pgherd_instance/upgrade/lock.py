@@ -27,22 +27,22 @@ TRIES = 5
 
 
 @contextlib.contextmanager
-def held(folder: Path) -> Iterator[bool]:
+def held(directory: Path) -> Iterator[bool]:
     """Hold the lock of the upgrade directory. Yields False if another program has it."""
-    folder.mkdir(mode=0o700, exist_ok=True)
-    with (folder / "lock").open("a") as file:
-        is_alone = any(_take(file, fcntl.LOCK_EX) for _ in range(TRIES))
-        if is_alone:
+    directory.mkdir(mode=0o700, exist_ok=True)
+    with (directory / "lock").open("a") as file:
+        acquired = any(_take(file, fcntl.LOCK_EX) for _ in range(TRIES))
+        if acquired:
             file.truncate(0)
             file.write(str(os.getpid()))
             file.flush()
-        yield is_alone
+        yield acquired
 
 
-def end_holder(folder: Path) -> None:
+def cancel_holder(directory: Path) -> None:
     """Ask the lock holder to cancel and clean up."""
-    if is_held(folder):
-        os.kill(int((folder / "lock").read_text()), signal.SIGTERM)
+    if is_held(directory):
+        os.kill(int((directory / "lock").read_text()), signal.SIGTERM)
 
 
 def _take(file: IO[str], kind: int) -> bool:
@@ -54,15 +54,15 @@ def _take(file: IO[str], kind: int) -> bool:
     return True
 
 
-def needs_slots(folder: Path) -> bool:
+def needs_slots(directory: Path) -> bool:
     """Return True if the upgrade's slots are still needed."""
-    return (folder / FOLLOWS).exists() or is_held(folder)
+    return (directory / FOLLOWS).exists() or is_held(directory)
 
 
-def is_held(folder: Path) -> bool:
+def is_held(directory: Path) -> bool:
     """Return True if a program is preparing an upgrade."""
     try:
-        with (folder / "lock").open() as file:
+        with (directory / "lock").open() as file:
             return not _take(file, fcntl.LOCK_SH)
     except OSError:
         return False

@@ -82,12 +82,12 @@ def settings(server: Server, place: Place, target: str) -> str:
 
 def loadable(place: Place, major: str, libraries: str) -> str:
     """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
-    folders = [place.installed / major / "lib", place.installed / major / "lib/postgresql"]
-    wanted = [name.strip() for name in libraries.split(",") if name.strip()]
+    directories = [place.installed / major / "lib", place.installed / major / "lib/postgresql"]
+    desired = [name.strip() for name in libraries.split(",") if name.strip()]
     return ",".join(
         name
-        for name in wanted
-        if name not in NEVER_PRELOADED and any((folder / f"{name}.so").exists() for folder in folders)
+        for name in desired
+        if name not in NEVER_PRELOADED and any((directory / f"{name}.so").exists() for directory in directories)
     )
 
 

@@ -42,7 +42,7 @@ class Obstacle:
         return f"{self.problem}. To fix: {self.fix}"
 
 
-def find(conninfo: str, target: str, extension_folder: Path) -> Iterator[Obstacle]:
+def find(conninfo: str, target: str, extension_directory: Path) -> Iterator[Obstacle]:
     """Yield the obstacles, given the directory with the new version's extension files. Raises psycopg.Error."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         for gid, database in server.execute(PREPARED).fetchall():
@@ -54,14 +54,14 @@ def find(conninfo: str, target: str, extension_folder: Path) -> Iterator[Obstacl
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
     for database in databases:
         with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
-            yield from _of_database(server, database, target, extension_folder)
+            yield from _of_database(server, database, target, extension_directory)
 
 
 def _of_database(
-    server: psycopg.Connection[tuple[object, ...]], database: str, target: str, extension_folder: Path
+    server: psycopg.Connection[tuple[object, ...]], database: str, target: str, extension_directory: Path
 ) -> Iterator[Obstacle]:
     for (name,) in server.execute(EXTENSIONS).fetchall():
-        if not (extension_folder / f"{name}.control").exists():
+        if not (extension_directory / f"{name}.control").exists():
             drop = sql.SQL("DROP EXTENSION {}").format(sql.Identifier(str(name))).as_string(server)
             yield Obstacle(
                 f"the extension {name} of database {database} is not installed for PostgreSQL {target}",

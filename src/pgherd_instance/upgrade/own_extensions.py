@@ -34,9 +34,9 @@ OURS_ON_TOP: Mapping[str, sql.SQL] = {
 HOLDS_DATA: Mapping[str, sql.SQL] = {"pg_cron": sql.SQL("SELECT 1 FROM cron.job LIMIT 1")}
 
 
-def drop(conninfo: str, extension_folder: Path) -> bool:
+def drop(conninfo: str, extension_directory: Path) -> bool:
     """Drop our extensions that the new version lacks. Return True if any was dropped. Raises psycopg.Error."""
-    missing = [name for name in post_init.CREATED_HERE if not (extension_folder / f"{name}.control").exists()]
+    missing = [name for name in post_init.CREATED_HERE if not (extension_directory / f"{name}.control").exists()]
     with psycopg.connect(conninfo, autocommit=True) as server:
         databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
     dropped = False
@@ -67,7 +67,7 @@ def _drop(server: psycopg.Connection[tuple[object, ...]], name: str) -> bool:
 
 def create_again(place: Place) -> None:
     """Recreate any dropped extensions, because the current version keeps running."""
-    note = place.folder / NOTE
+    note = place.directory / NOTE
     if not note.exists():
         return
     command = shlex.split(connection.patroni()["bootstrap"]["post_init"])

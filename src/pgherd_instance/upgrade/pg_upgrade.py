@@ -19,9 +19,9 @@ SHOWN = 20
 
 def pg_upgrade(place: Place, source: str, target: str, *, check: bool = False) -> subprocess.CompletedProcess[str]:
     """Run ``pg_upgrade --link``. With ``check``, the old server may be running and nothing changes."""
-    folder = place.folder / "work"
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(mode=0o700, parents=True)
+    directory = place.directory / "work"
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(mode=0o700, parents=True)
     # A socket path is limited to 107 bytes.
     with tempfile.TemporaryDirectory(prefix="pgu-") as sockets:
         command = [
@@ -38,10 +38,10 @@ def pg_upgrade(place: Place, source: str, target: str, *, check: bool = False) -
             "--link",
             *(["--check"] if check else []),
         ]
-        return run(place, command, folder)
+        return run(place, command, directory)
 
 
-def complaint(done: subprocess.CompletedProcess[str]) -> str:
+def error_message(done: subprocess.CompletedProcess[str]) -> str:
     """Return the output after the last passed check, with the end of each file that it refers to."""
     lines = [line.strip() for line in f"{done.stdout}\n{done.stderr}".splitlines()]
     passed = [number for number, line in enumerate(lines) if re.search(r"\s{2,}ok$", line)]

@@ -62,7 +62,7 @@ class Place:
         return self.kept(f"{SPARE}_{identifier}")
 
     @property
-    def folder(self) -> Path:
+    def directory(self) -> Path:
         """The upgrade directory, with the journal, the snapshot and the work files of ``pg_upgrade``."""
         return self.data.with_name("upgrade")
 
@@ -78,7 +78,7 @@ class Place:
         return {**kept, "PGPASSWORD": self.superuser.password, "LC_ALL": "C"}
 
 
-def run(place: Place, command: list[str], folder: Path | None = None) -> subprocess.CompletedProcess[str]:
+def run(place: Place, command: list[str], directory: Path | None = None) -> subprocess.CompletedProcess[str]:
     """Run a PostgreSQL tool to completion. A failure is returned, not raised."""
     return subprocess.run(
         command,
@@ -86,7 +86,7 @@ def run(place: Place, command: list[str], folder: Path | None = None) -> subproc
         text=True,
         errors="replace",
         env=place.environment(),
-        cwd=folder or place.data.parent,
+        cwd=directory or place.data.parent,
         stdin=subprocess.DEVNULL,
         preexec_fn=_unblock,
         check=False,
@@ -125,13 +125,13 @@ def identifier(place: Place, data: Path) -> str:
 
 def kept(place: Place) -> list[Path]:
     """Return all directories with kept data, including spares."""
-    folders = place.data.parent.glob(f"{place.data.name}_*")
-    return [folder for folder in folders if folder.name.rpartition("_")[2].isdigit()]
+    directories = place.data.parent.glob(f"{place.data.name}_*")
+    return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
 
 
-def is_spare(folder: Path) -> bool:
+def is_spare(directory: Path) -> bool:
     """Return True for data that is never swapped in automatically, because another member also has it."""
-    return folder.name.split("_")[-2] == SPARE
+    return directory.name.split("_")[-2] == SPARE
 
 
 def require_none_kept(place: Place) -> None:
@@ -147,17 +147,17 @@ def remove_new(place: Place) -> None:
 
     A copy that was being upgraded occupies two directories, with hard links to the same files.
     """
-    for folder in (place.new, replace(place, data=place.new).new):
-        remove(folder)
+    for directory in (place.new, replace(place, data=place.new).new):
+        remove(directory)
 
 
-def remove(folder: Path) -> None:
+def remove(directory: Path) -> None:
     """Remove a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
-    if major := major_of(folder):
-        tablespaces.remove(folder, major)
+    if major := major_of(directory):
+        tablespaces.remove(directory, major)
     for name in (CONTROL, f"{CONTROL}.old"):
-        (folder / name).unlink(missing_ok=True)
-    if folder.is_symlink():
-        raise InstanceError(f"{folder} is a link; remove it by hand")
-    if folder.exists():
-        shutil.rmtree(folder)
+        (directory / name).unlink(missing_ok=True)
+    if directory.is_symlink():
+        raise InstanceError(f"{directory} is a link; remove it by hand")
+    if directory.exists():
+        shutil.rmtree(directory)

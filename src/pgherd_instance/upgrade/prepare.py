@@ -23,7 +23,7 @@ from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import begin, replica_copies, rollback
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import checks, journal, lock, own_extensions, restore_in_place, without_server
-from pgherd_instance.upgrade.follow import tell
+from pgherd_instance.upgrade.follow import report_kept_data
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.place import Place, kept, major_of, remove
 from pgherd_instance.upgrade.stop import stop_the_server
@@ -35,7 +35,7 @@ STOPS_WITHIN = 90.0
 """Seconds after the stop request within which the main program takes over, if it ever does."""
 OPERATION = "PGHERD_OPERATION"
 """Variable whose value is repeated in the reports."""
-Way = Callable[[Place, Store, Journal, argparse.Namespace], None]
+Strategy = Callable[[Place, Store, Journal, argparse.Namespace], None]
 """A function that prepares one kind of operation. If it raises InstanceError, the current data keeps serving."""
 
 
@@ -48,34 +48,34 @@ def main(arguments: Sequence[str]) -> int:
     if options.confirm:
         return _confirm(place, store)
     if options.give_up:
-        lock.end_holder(place.folder)
+        lock.cancel_holder(place.directory)
         return 0
     if options.go:
-        begin.say_go(place)
+        begin.approve(place)
         return 0
-    signal.signal(signal.SIGTERM, _given_up)
-    wish, way = _wish(place, options)
-    with lock.held(place.folder) as is_alone:
-        if not is_alone or _goes_on(place, wish):
+    signal.signal(signal.SIGTERM, _cancelled)
+    request, strategy = _request(place, options)
+    with lock.held(place.directory) as acquired:
+        if not acquired or _is_in_progress(place, request):
             logger.warning("an upgrade of this member is already being prepared")
             return 1
-        if way is None:
-            store.report(wish.report("done", f"already on PostgreSQL {wish.source}"))
+        if strategy is None:
+            store.report(request.report("done", f"already on PostgreSQL {request.source}"))
             return 0
-        store.report(wish.report("check", "running the checks"))
+        store.report(request.report("check", "running the checks"))
         try:
             _forget_interrupted(place, store)
-            way(place, store, wish, options)
+            strategy(place, store, request, options)
         except (InstanceError, psycopg.Error, OSError) as error:
             remove(place.new)
             own_extensions.create_again(place)
-            store.report(wish.report("failed", str(error).strip()))
+            store.report(request.report("failed", str(error).strip()))
             logger.error("%s", error)
             return 1
     return 0
 
 
-def _given_up(*_: object) -> None:
+def _cancelled(*_: object) -> None:
     raise checks.Refused("the operation was cancelled")
 
 
@@ -96,68 +96,68 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def _wish(place: Place, options: argparse.Namespace) -> tuple[Journal, Way | None]:
+def _request(place: Place, options: argparse.Namespace) -> tuple[Journal, Strategy | None]:
     """Return the requested operation and the function that prepares it, or None if there is nothing to do."""
     source, target = major_of(place.data), os.environ.get("PGVERSION", "").partition(".")[0]
     if not target.isdecimal():
         raise InstanceError("PGVERSION is not a major version")
-    wish = Journal(Phase.PAUSE, source, target, members=options.members, operation=os.environ.get(OPERATION, ""))
+    request = Journal(Phase.PAUSE, source, target, members=options.members, operation=os.environ.get(OPERATION, ""))
     if options.past:
-        return replace(wish, target=source, moment=options.past), _turn_back
+        return replace(request, target=source, moment=options.past), _restore
     if options.back:
         note = rollback.read(place)
         if note is None:
-            return replace(wish, target=source), None
-        former = major_of(place.data.with_name(note.folder))
-        return replace(wish, target=former, logical=True, beside=note.folder), begin.go_back
+            return replace(request, target=source), None
+        previous = major_of(place.data.with_name(note.folder))
+        return replace(request, target=previous, logical=True, beside=note.folder), begin.roll_back
     if int(target) <= int(source):
-        return wish, None
+        return request, None
     if options.copy:
-        return wish, replica_copies.follow_copy
-    return (replace(wish, logical=True), begin.follow_beside) if options.logical else (wish, _in_place)
+        return request, replica_copies.follow_copy
+    return (replace(request, logical=True), begin.upgrade) if options.logical else (request, _in_place)
 
 
-def _in_place(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
-    checks.check(place, store, wish, only=options.check)
-    keeper, why_nobody = ("", "rollback is disabled") if options.no_way_back else checks.keeper(place, store)
+def _in_place(place: Place, store: Store, request: Journal, options: argparse.Namespace) -> None:
+    checks.check(place, store, request, only=options.check)
+    keeper, reason = ("", "rollback is disabled") if options.no_way_back else checks.keeper(place, store)
     if options.check:
         remove(place.new)
-        why_nobody = f": {why_nobody}" if why_nobody else ""
-        kept_by = f"{keeper or 'no member'} will keep the previous data{why_nobody}"
-        store.report(wish.report("done", f"all checks passed; {kept_by}"))
+        reason = f": {reason}" if reason else ""
+        kept_by = f"{keeper or 'no member'} will keep the previous data{reason}"
+        store.report(request.report("done", f"all checks passed; {kept_by}"))
         return
-    stop_the_server(place, store, replace(wish, keeper=keeper), waits=options.wait)
+    stop_the_server(place, store, replace(request, keeper=keeper), waits=options.wait)
 
 
-def _turn_back(place: Place, store: Store, wish: Journal, options: argparse.Namespace) -> None:
+def _restore(place: Place, store: Store, request: Journal, options: argparse.Namespace) -> None:
     if options.no_server:
-        without_server.prepare(place, store, wish, only_check=options.check)
+        without_server.prepare(place, store, request, only_check=options.check)
         return
     checks.require_leader(store)
-    found = restore_in_place.check(place, wish.moment)
+    found = restore_in_place.check(place, request.moment)
     if options.check:
-        store.report(wish.report("done", f"all checks passed: {found}"))
+        store.report(request.report("done", f"all checks passed: {found}"))
         return
     beside = "restoring next to the current data, which stays available"
-    store.report(wish.report("check", beside))
-    with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
-        timeline = restore_in_place.make(place, wish.moment)
+    store.report(request.report("check", beside))
+    with listening(lambda line: store.report(request.report("check", f"{beside}: {line}"))):
+        timeline = restore_in_place.make(place, request.moment)
     checks.require_leader(store)
-    stop_the_server(place, store, replace(wish, timeline=timeline), waits=options.wait)
+    stop_the_server(place, store, replace(request, timeline=timeline), waits=options.wait)
 
 
 def _confirm(place: Place, store: Store) -> int:
     rollback.give_up(place)
-    for folder in kept(place):
-        remove(folder)
-    tell(place, store)
+    for directory in kept(place):
+        remove(directory)
+    report_kept_data(place, store)
     return 0
 
 
-def _goes_on(place: Place, wish: Journal) -> bool:
+def _is_in_progress(place: Place, request: Journal) -> bool:
     """Return True if an earlier call for this operation has just stopped the server. Callers may retry."""
     entry = journal.read(place)
-    same = entry is not None and entry.operation == wish.operation != "" and entry.phase is Phase.STOP
+    same = entry is not None and entry.operation == request.operation != "" and entry.phase is Phase.STOP
     return same and journal.age(place) < STOPS_WITHIN
 
 

@@ -41,7 +41,7 @@ class Replaced:
 
     def write(self, data: Path) -> None:
         """Write the record to the restored data directory."""
-        journal.durably(data / FILE, json.dumps(asdict(self)))
+        journal.write_durably(data / FILE, json.dumps(asdict(self)))
 
 
 def end_of_wal(place: Place) -> tuple[int, int]:

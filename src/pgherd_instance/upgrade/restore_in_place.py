@@ -37,24 +37,24 @@ from pgherd_instance.upgrade.place import CONTROL, Place, control, remove, requi
 
 logger = logging.getLogger(__name__)
 
-SPARE = 1.2
+SPACE_FACTOR = 1.2
 """Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
 SMALLEST, LARGEST = 200, 600
 """Range of offsets that contains the control file's checksum in every version."""
 
 
-def check(place: Place, moment: str) -> str:
+def check(place: Place, target_time: str) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
-    _, _, (choice, _) = _find(place, moment)
+    _, _, (choice, _) = _find(place, target_time)
     return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
 
 
-def make(place: Place, moment: str) -> int:
+def make(place: Place, target_time: str) -> int:
     """Restore into ``place.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged.
     """
-    variables, archive, (choice, limit) = _find(place, moment)
+    variables, archive, (choice, limit) = _find(place, target_time)
     remove(place.new)
     try:
         restore.restore(archive, choice.chain, place.new, restore.Options())
@@ -66,15 +66,15 @@ def make(place: Place, moment: str) -> int:
     dynamic = place.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, place.new)
-    _identify_anew(place.new)
-    present = int(control(place, place.data)["Latest checkpoint's TimeLineID"])
-    return timelines.after(max(present, timelines.newest(archive)))
+    _assign_identifier(place.new)
+    current = int(control(place, place.data)["Latest checkpoint's TimeLineID"])
+    return timelines.after(max(current, timelines.newest(archive)))
 
 
 def begin_timeline(place: Place, entry: Journal) -> str:
     """Start the new timeline after the old server has stopped. Return the reason if that fails, else ''."""
-    present = control(place, place.data)
-    first = parse_lsn(present["Latest checkpoint's REDO location"]) // int(present["Bytes per WAL segment"]) + 2
+    current = control(place, place.data)
+    first = parse_lsn(current["Latest checkpoint's REDO location"]) // int(current["Bytes per WAL segment"]) + 2
     try:
         timelines.begin(place, place.new, entry.target, entry.timeline, first)
         timelines.start_once(place, place.new, entry.target)
@@ -83,7 +83,7 @@ def begin_timeline(place: Place, entry: Journal) -> str:
     return ""
 
 
-def _find(place: Place, moment: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
+def _find(place: Place, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
     """Return (the archive's variables, the archive, the backups and recovery target)."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
@@ -92,18 +92,18 @@ def _find(place: Place, moment: str) -> tuple[dict[str, str], Archive, tuple[Cho
     try:
         variables = dict(environment.read(Path(section["environment"])))
         archive = open_archive(variables)
-        answer = moments.find(archive, look(archive), Target(time=datetime.fromisoformat(moment)))
+        answer = moments.find(archive, look(archive), Target(time=datetime.fromisoformat(target_time)))
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     if isinstance(answer, Impossible):
         nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
         raise InstanceError(f"{answer.reason}{nearest}")
     newest = answer[0].chain[-1]
-    if newest.tablespaces or tablespaces.are_there(place.data):
+    if newest.tablespaces or tablespaces.exist(place.data):
         raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
-    size = int(max(newest.catalog_size or newest.uncompressed_size, 1) * SPARE)
+    size = int(max(newest.catalog_size or newest.uncompressed_size, 1) * SPACE_FACTOR)
     volume = disk_space.measure(place.data.parent)
-    if not volume.takes(size):
+    if not volume.has_space_for(size):
         raise InstanceError(
             f"{volume.free >> 20} MiB are free on the volume, but {size + int(2 * volume.reserve) >> 20} are needed "
             "next to the current data. "
@@ -112,7 +112,7 @@ def _find(place: Place, moment: str) -> tuple[dict[str, str], Archive, tuple[Cho
     return variables, archive, answer
 
 
-def _identify_anew(data: Path) -> None:
+def _assign_identifier(data: Path) -> None:
     """Give a stopped cluster a new system identifier, as ``pg_createsubscriber`` does.
 
     Run ``pg_resetwal`` afterwards, because the WAL still has the old identifier.

@@ -48,18 +48,18 @@ def find(conninfo: str, source: str, permanent: Container[str]) -> Iterator[Obst
             )
         elif lost:
             yield Obstacle(f"the logical replication slot {slot} has lost WAL that its consumer needs", drop)
-        elif not active and not _skip_nothing(make_conninfo(conninfo, dbname=database), slot):
+        elif not active and not _skip_empty_transactions(make_conninfo(conninfo, dbname=database), slot):
             yield Obstacle(
                 f"the logical replication slot {slot} is inactive and has unconsumed changes",
                 f"connect its consumer; or, to discard them, {in_database(database, _statement(SKIP, slot))}",
             )
 
 
-def skip_nothing(conninfo: str, source: str) -> None:
+def skip_empty_transactions(conninfo: str, source: str) -> None:
     """Advance inactive slots past empty transactions. Call this right before the server stops."""
     for slot, database, active, lost in _slots(conninfo) if int(source) >= CARRIED_OVER_FROM else ():
         if not active and not lost:
-            _skip_nothing(make_conninfo(conninfo, dbname=database), slot)
+            _skip_empty_transactions(make_conninfo(conninfo, dbname=database), slot)
 
 
 def _slots(conninfo: str) -> list[tuple[str, str, bool, bool]]:
@@ -68,18 +68,18 @@ def _slots(conninfo: str) -> list[tuple[str, str, bool, bool]]:
         return [(str(row[0]), str(row[1]), bool(row[2]), bool(row[3])) for row in server.execute(SLOTS).fetchall()]
 
 
-def _skip_nothing(conninfo: str, slot: str) -> bool:
+def _skip_empty_transactions(conninfo: str, slot: str) -> bool:
     """Advance a slot past empty transactions, such as autovacuum's, which ``pg_upgrade`` counts as unconsumed.
 
     If the slot has a real change, return False without advancing. The check uses a temporary copy of the slot, so the
     consumer loses nothing.
     """
     with psycopg.connect(conninfo, autocommit=True) as server:
-        present = server.execute(PRESENT).fetchone()
+        current = server.execute(PRESENT).fetchone()
         server.execute(COPY, (slot,))
-        if present is None or server.execute(UNREAD, present).fetchone() is not None:
+        if current is None or server.execute(UNREAD, current).fetchone() is not None:
             return False
-        server.execute(ADVANCE, (slot, present[0]))
+        server.execute(ADVANCE, (slot, current[0]))
         return True
 
 

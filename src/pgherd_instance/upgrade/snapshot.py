@@ -33,7 +33,7 @@ def make(place: Place, entry: Journal) -> None:
     copy.
     """
     forget(place)
-    if tablespaces.are_there(place.data):
+    if tablespaces.exist(place.data):
         return
     try:
         _write(place, entry)
@@ -43,14 +43,14 @@ def make(place: Place, entry: Journal) -> None:
 
 
 def _write(place: Place, entry: Journal) -> None:
-    former = {(stat.st_dev, stat.st_ino): name for name, stat in _files(place.data)}
+    previous = {(stat.st_dev, stat.st_ino): name for name, stat in _files(place.data)}
     links: list[tuple[str, str, int]] = []
-    with tarfile.open(place.folder / FILES, "w") as archive:
-        for folder in _folders(place.new):
-            archive.add(place.new / folder, folder, recursive=False)
+    with tarfile.open(place.directory / FILES, "w") as archive:
+        for directory in _directories(place.new):
+            archive.add(place.new / directory, directory, recursive=False)
         # The control file comes last, so that a partial snapshot is never valid.
         for name, stat in sorted(_files(place.new), key=lambda file: file[0] == CONTROL):
-            origin = former.get((stat.st_dev, stat.st_ino))
+            origin = previous.get((stat.st_dev, stat.st_ino))
             if origin is None:
                 archive.add(place.new / name, name)
             else:
@@ -61,30 +61,32 @@ def _write(place: Place, entry: Journal) -> None:
         "keeper": entry.keeper,
         "links": links,
     }
-    journal.durably(place.folder / LINKS, json.dumps(description))
+    journal.write_durably(place.directory / LINKS, json.dumps(description))
 
 
 def forget(place: Place) -> None:
     for name in (LINKS, FILES):
-        (place.folder / name).unlink(missing_ok=True)
+        (place.directory / name).unlink(missing_ok=True)
 
 
 def _files(data: Path) -> Iterator[tuple[str, os.stat_result]]:
     """Yield each file's relative name and status."""
-    for folder, _, names in _walk(data):
+    for directory, _, names in _walk(data):
         for name in names:
             if name not in LEFT_OUT:
-                path = os.path.join(folder, name)
+                path = os.path.join(directory, name)
                 yield os.path.relpath(path, data), os.lstat(path)
 
 
-def _folders(data: Path) -> Iterator[str]:
-    for folder, folders, _ in _walk(data):
-        yield from (os.path.relpath(os.path.join(folder, name), data) for name in folders)
+def _directories(data: Path) -> Iterator[str]:
+    for directory, directories, _ in _walk(data):
+        yield from (os.path.relpath(os.path.join(directory, name), data) for name in directories)
 
 
 def _walk(data: Path) -> Iterator[tuple[str, list[str], list[str]]]:
     """Walk the data directory. ``pg_replslot`` appears empty, because slots belong to the primary only."""
-    for folder, folders, names in os.walk(data):
-        folders[:] = [name for name in folders if name not in LEFT_OUT and not folder.endswith("/pg_replslot")]
-        yield folder, folders, names
+    for directory, directories, names in os.walk(data):
+        directories[:] = [
+            name for name in directories if name not in LEFT_OUT and not directory.endswith("/pg_replslot")
+        ]
+        yield directory, directories, names

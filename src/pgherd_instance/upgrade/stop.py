@@ -25,27 +25,28 @@ HELD = "held"
 HELD_WITHIN = 20.0
 
 
-def stop_the_server(place: Place, store: Store, wish: Journal, *, waits: bool = False) -> None:
+def stop_the_server(place: Place, store: Store, request: Journal, *, waits: bool = False) -> None:
     """Pause Patroni and request the stop. The downtime begins when this returns.
 
     With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
     """
     started = replace(
-        wish, identifiers=tuple(identifier(place, folder) for folder in (place.data, handover.origin(place, wish)))
+        request,
+        identifiers=tuple(identifier(place, directory) for directory in (place.data, handover.origin(place, request))),
     )
     journal.write(place, started)
-    store.report(wish.report("run", "stopping the server"))
+    store.report(request.report("run", "stopping the server"))
     try:
         with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
             server.execute("CHECKPOINT")
             store.pause(paused=True)
-            _wait_until_all_know(store)
+            _wait_until_all_paused(store)
             if waits:
-                _wait_for_poolers(place, store, wish)
+                _wait_for_poolers(place, store, request)
             # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
             server.execute("CHECKPOINT")
-        if not (wish.moment or wish.logical):
-            slots.skip_nothing(make_conninfo(**connection.local()), wish.source)
+        if not (request.moment or request.logical):
+            slots.skip_empty_transactions(make_conninfo(**connection.local()), request.source)
         journal.write(place, started.at(Phase.STOP))
         os.kill(_main_program(place), signal.SIGUSR1)
     except BaseException as error:
@@ -54,21 +55,21 @@ def stop_the_server(place: Place, store: Store, wish: Journal, *, waits: bool = 
         raise
 
 
-def _wait_for_poolers(place: Place, store: Store, wish: Journal) -> None:
+def _wait_for_poolers(place: Place, store: Store, request: Journal) -> None:
     """Wait for :data:`HELD`, with a timeout because the caller may have died."""
-    held = place.folder / HELD
+    held = place.directory / HELD
     held.unlink(missing_ok=True)
-    store.report(wish.report("stop", "ready; the server stops as soon as the poolers have paused their clients"))
+    store.report(request.report("stop", "ready; the server stops as soon as the poolers have paused their clients"))
     deadline = time.monotonic() + HELD_WITHIN
     while not held.exists() and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
-def _wait_until_all_know(store: Store) -> None:
+def _wait_until_all_paused(store: Store) -> None:
     """Wait until every member reports the pause. One that has not seen it would take over."""
     deadline = time.monotonic() + PAUSED_WITHIN
     while time.monotonic() < deadline:
-        members = store.look().members
+        members = store.read().members
         if all(member.data.get("pause") for member in members):
             return
         time.sleep(0.1)

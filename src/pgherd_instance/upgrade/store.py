@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 REPORT = "pgherd.io/upgrade"
 """Pod annotation with the progress of the member's upgrade, as JSON."""
-FORMER_DATA = "pgherd.io/former-data"
+PREVIOUS_DATA = "pgherd.io/former-data"
 """Pod annotation with the version and system identifier of the previous data that the member keeps, as JSON."""
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 PAUSE = 0.5
@@ -31,7 +31,7 @@ class Store:
         self.name = str(configuration["name"])
         self._dcs = get_dcs({**TIMES, **configuration})
 
-    def look(self) -> Cluster:
+    def read(self) -> Cluster:
         """Read the cluster's state, retrying until the DCS answers. Exits the process on a stop signal."""
         waits = False
         while True:
@@ -45,25 +45,25 @@ class Store:
 
     def permanent_slots(self) -> Collection[str]:
         """Return the slots that Patroni recreates when they are missing."""
-        configuration = self.look().config
+        configuration = self.read().config
         return dict((configuration.data.get("slots") if configuration else None) or {}).keys()
 
-    def waits_for_this_member(self, cluster: Cluster, former: str) -> bool:
+    def waits_for_this_member(self, cluster: Cluster, previous: str) -> bool:
         """Return True if no write can have happened since this member stopped.
 
-        That holds if the cluster is paused, has no other leader, and still has the identifier ``former``.
+        That holds if the cluster is paused, has no other leader, and still has the identifier ``previous``.
         """
         leader = cluster.leader.name if cluster.leader else ""
-        return is_paused(cluster) and leader in ("", self.name) and cluster.initialize == former
+        return is_paused(cluster) and leader in ("", self.name) and cluster.initialize == previous
 
-    def identify(self, former: str, identifier: str) -> bool:
-        """Change the cluster's system identifier from ``former`` to ``identifier``.
+    def identify(self, previous: str, identifier: str) -> bool:
+        """Change the cluster's system identifier from ``previous`` to ``identifier``.
 
         Returns False and changes nothing if the cluster did not wait for this member. On Kubernetes the pause is in the
         same object, so the write fails if the pause changed since it was read.
         """
-        while (cluster := self.look()).initialize != identifier:
-            if not self.waits_for_this_member(cluster, former):
+        while (cluster := self.read()).initialize != identifier:
+            if not self.waits_for_this_member(cluster, previous):
                 return False
             try:
                 self._dcs.initialize(create_new=False, sysid=identifier)
@@ -74,7 +74,7 @@ class Store:
 
     def pause(self, *, paused: bool) -> None:
         """Enable or disable Patroni's maintenance mode, which prevents failovers."""
-        while is_paused(cluster := self.look()) != paused:
+        while is_paused(cluster := self.read()) != paused:
             dynamic = {**(cluster.config.data if cluster.config else {}), "pause": True}
             if not paused:
                 del dynamic["pause"]
@@ -102,7 +102,7 @@ class Store:
     def forget_synchronous(self) -> None:
         """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
         for _ in range(TRIES):
-            sync = self.look().sync
+            sync = self.read().sync
             if sync.is_empty:
                 return
             try:
@@ -115,7 +115,7 @@ class Store:
         """Publish the progress of the upgrade."""
         self._annotate(REPORT, text)
 
-    def tell_former_data(self, version: str, identifier: str, state: str = "", *, spare: bool = False) -> None:
+    def report_previous_data(self, version: str, identifier: str, state: str = "", *, spare: bool = False) -> None:
         """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
 
         ``spare`` means that a rollback uses another member's copy. ``state`` is the state of replication to the
@@ -124,7 +124,7 @@ class Store:
         text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
         if spare:
             text["spare"] = "true"
-        self._annotate(FORMER_DATA, text if version else None)
+        self._annotate(PREVIOUS_DATA, text if version else None)
 
     def _annotate(self, name: str, text: Mapping[str, str] | None) -> None:
         """Annotate the pod if the DCS is Kubernetes. A failure only hides progress, so it is just logged."""

@@ -16,29 +16,29 @@ from typing import Any
 from pgherd_instance.data import tablespaces
 from pgherd_instance.logical_upgrade import handover, rollback
 from pgherd_instance.upgrade import journal, lineage, restore_in_place, snapshot
-from pgherd_instance.upgrade.follow import complete_exchange, follow, tell
+from pgherd_instance.upgrade.follow import complete_exchange, follow, report_kept_data
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.new_cluster import altered
-from pgherd_instance.upgrade.pg_upgrade import complaint, pg_upgrade
+from pgherd_instance.upgrade.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.upgrade.place import CONTROL, Place, control, remove
 from pgherd_instance.upgrade.store import Store
 
 logger = logging.getLogger(__name__)
 
-WENT_ON = "the cluster was resumed in the meantime and continues with its previous data"
+RESUMED_MEANWHILE = "the cluster was resumed in the meantime and continues with its previous data"
 
 
-def carry_on(place: Place, store: Store, entry: Journal) -> None:
+def resume(place: Place, store: Store, entry: Journal) -> None:
     """Continue from the journal's phase until the data directory holds complete old or new data."""
     if entry.phase in (Phase.PAUSE, Phase.LINK):
-        _return(place, store, entry, "the pod stopped before the new data was complete")
+        _abort(place, store, entry, "the pod stopped before the new data was complete")
         return
     if entry.phase is Phase.STOP:
         reason = _objection(place, store, entry)
         if not reason:
             entry, reason = _complete(place, entry)
         if reason:
-            _return(place, store, entry, reason)
+            _abort(place, store, entry, reason)
             return
     if entry.phase is Phase.LINKED:
         origin = handover.origin(place, entry)
@@ -66,11 +66,11 @@ def carry_on(place: Place, store: Store, entry: Journal) -> None:
             journal.write(place, entry.at(Phase.FINISH))
             store.report(entry.report("run", "starting the new server"))
             return
-        entry = journal.write(place, entry.exchange_back(WENT_ON))
+        entry = journal.write(place, entry.exchange_back(RESUMED_MEANWHILE))
     if entry.phase is Phase.RETURN:
         journal.exchange(place, entry)
         snapshot.forget(place)
-        _return(place, store, entry, entry.message)
+        _abort(place, store, entry, entry.message)
 
 
 def _objection(place: Place, store: Store, entry: Journal) -> str:
@@ -78,7 +78,7 @@ def _objection(place: Place, store: Store, entry: Journal) -> str:
     state = control(place, place.data).get("Database cluster state")
     if state != "shut down":
         return f"the server did not shut down cleanly (cluster state: {state})"
-    return "" if store.waits_for_this_member(store.look(), entry.identifiers[0]) else WENT_ON
+    return "" if store.waits_for_this_member(store.read(), entry.identifiers[0]) else RESUMED_MEANWHILE
 
 
 def _complete(place: Place, entry: Journal) -> tuple[Journal, str]:
@@ -98,7 +98,7 @@ def _link(place: Place, entry: Journal) -> tuple[Journal, str]:
     logger.info("pg_upgrade begins: PostgreSQL %s → %s", entry.source, entry.target)
     done = pg_upgrade(place, entry.source, entry.target)
     if done.returncode:
-        return entry, complaint(done)
+        return entry, error_message(done)
     logger.info("pg_upgrade has finished")
     return journal.write(place, entry.at(Phase.LINKED)), ""
 
@@ -111,7 +111,7 @@ def _begin_timeline(place: Place, entry: Journal) -> tuple[Journal, str]:
     return journal.write(place, entry.at(Phase.LINKED)), ""
 
 
-def _return(place: Place, store: Store, entry: Journal, reason: str) -> None:
+def _abort(place: Place, store: Store, entry: Journal, reason: str) -> None:
     """Return to the old data.
 
     No client has written through the new version, so it is enough to undo ``pg_upgrade``'s renaming of the control file
@@ -135,6 +135,6 @@ def settle_data(place: Place, configuration: Mapping[str, Any], interrupted: Jou
     """Resume an interrupted operation, then follow the DCS. See :class:`Store` for ``configuration``."""
     store = Store(configuration)
     if interrupted is not None:
-        carry_on(place, store, interrupted)
+        resume(place, store, interrupted)
     follow(place, store)
-    tell(place, store)
+    report_kept_data(place, store)

@@ -35,12 +35,12 @@ from pgherd_instance.upgrade.place import Place, control, run
 
 logger = logging.getLogger(__name__)
 
-APART = 1 << 16
+GAP = 1 << 16
 """Number of failovers after which one history would reach the timelines of the next."""
-PATIENCE = 10.0
+TIMEOUT = 10.0
 """Seconds for an archive to answer."""
 DAY = 24 * 3600
-ALONE = ("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c", "wal_level=replica")
+ISOLATED = ("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c", "wal_level=replica")
 
 
 def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) -> int:
@@ -53,15 +53,19 @@ def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) 
     fits in the 31 bits that PostgreSQL displays.
     """
     variables = _variables(major)
-    if not variables or not wal_environment.has_folder(variables) or _place(variables) == _place(restored_from):
+    if (
+        not variables
+        or not wal_environment.has_directory(variables)
+        or _location(variables) == _location(restored_from)
+    ):
         return 0
     try:
         archive = open_archive(variables)
-        archive.wal.require_answer(PATIENCE)
+        archive.wal.require_answer(TIMEOUT)
         taken = newest(archive)
     except ArchiveError as error:
         logger.warning("cannot read the archive, so the new data starts on a timeline far above all others: %s", error)
-        return after(int(time.time() / DAY) * APART)
+        return after(int(time.time() / DAY) * GAP)
     return after(taken) if taken else 0
 
 
@@ -84,15 +88,15 @@ def _timeline_of(name: str) -> int:
 
 def after(taken: int) -> int:
     """Return the first timeline of the next history after ``taken``."""
-    return (taken // APART + 1) * APART + 1
+    return (taken // GAP + 1) * GAP + 1
 
 
-def later(timeline: int, present: int) -> int:
-    """Return ``timeline``, or the start of the next history if ``present`` has already reached it.
+def later(timeline: int, current: int) -> int:
+    """Return ``timeline``, or the start of the next history if ``current`` has already reached it.
 
     ``pg_resetwal`` never lowers the timeline, so the history file would not match the data.
     """
-    return timeline if timeline > present else after(present)
+    return timeline if timeline > current else after(current)
 
 
 def begin(place: Place, data: Path, major: str, timeline: int, first: int = 0) -> None:
@@ -102,9 +106,9 @@ def begin(place: Place, data: Path, major: str, timeline: int, first: int = 0) -
 
     :raises InstanceError: ``pg_resetwal`` failed.
     """
-    present = control(place, data)
-    size = int(present["Bytes per WAL segment"])
-    number = max(first, parse_lsn(present["Latest checkpoint's REDO location"]) // size + 2)
+    current = control(place, data)
+    size = int(current["Bytes per WAL segment"])
+    number = max(first, parse_lsn(current["Latest checkpoint's REDO location"]) // size + 2)
     command = [place.program(major, "pg_resetwal"), "-D", str(data), "-l", str(Segment(timeline, number, size))]
     reset = run(place, command)
     if reset.returncode:
@@ -118,13 +122,13 @@ def begin(place: Place, data: Path, major: str, timeline: int, first: int = 0) -
 
 def _write_history(data: Path, timeline: int, text: str) -> None:
     wal = data / "pg_wal"
-    journal.durably(wal / history_file(timeline), text)
+    journal.write_durably(wal / history_file(timeline), text)
     (wal / "archive_status" / f"{history_file(timeline)}.ready").touch()
 
 
 def start_once(place: Place, data: Path, major: str) -> None:
     """Start the server once, without connections, as at the end of ``pg_upgrade``. Raises InstanceError."""
-    started = run(place, [place.program(major, "postgres"), "--single", "-D", str(data), *ALONE, "template1"])
+    started = run(place, [place.program(major, "postgres"), "--single", "-D", str(data), *ISOLATED, "template1"])
     if started.returncode:
         raise InstanceError(f"the data does not start on its new timeline: {started.stderr.strip()}")
 
@@ -142,7 +146,7 @@ def separate(place: Place, data: Path, major: str, timeline: int) -> None:
     want_backup(place.data, "the archive has no backup of the new data")
 
 
-def _place(variables: Mapping[str, str]) -> str:
+def _location(variables: Mapping[str, str]) -> str:
     """Return the archive's location, or '' if the variables define no usable one."""
     try:
         return str(locate(variables)).rstrip("/")

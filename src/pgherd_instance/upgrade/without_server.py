@@ -16,56 +16,56 @@ from pgarchive.archiver.disk import want_backup
 from pgarchive.progress import listening
 from pgherd_instance.upgrade import journal, restore_in_place
 from pgherd_instance.upgrade.checks import Refused
-from pgherd_instance.upgrade.follow import tell
+from pgherd_instance.upgrade.follow import report_kept_data
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.place import Place, identifier, kept
 from pgherd_instance.upgrade.replaced import Replaced, end_of_wal
 from pgherd_instance.upgrade.store import Store
 
 
-def prepare(place: Place, store: Store, wish: Journal, *, only_check: bool) -> None:
+def prepare(place: Place, store: Store, request: Journal, *, only_check: bool) -> None:
     """Restore next to the current data. Raises InstanceError, in which case nothing has changed."""
     _require_no_primary(store)
-    present = identifier(place, place.data)
-    if not present:
+    current = identifier(place, place.data)
+    if not current:
         reason = "the control file of the current data is unreadable, so the restore could not be undone"
         raise Refused(f"{reason}. To fix: restore into a new cluster")
-    if not only_check and any(_is_prepared(folder, present, wish.moment) for folder in kept(place)):
+    if not only_check and any(_is_prepared(directory, current, request.moment) for directory in kept(place)):
         # The pod stopped before it could report this.
-        _tell_ready(place, store, wish)
+        _report_ready(place, store, request)
         return
-    found = restore_in_place.check(place, wish.moment)
+    found = restore_in_place.check(place, request.moment)
     if only_check:
         timeline, position = end_of_wal(place)
-        done = wish.report("done", f"all checks passed: {found}")
+        done = request.report("done", f"all checks passed: {found}")
         store.report({**done, "wal": f"{timeline:08X}{position:016X}"})
         return
     beside = "no server is running; restoring next to the current data"
-    store.report(wish.report("check", beside))
-    with listening(lambda line: store.report(wish.report("check", f"{beside}: {line}"))):
-        timeline = restore_in_place.make(place, wish.moment)
-    if reason := restore_in_place.begin_timeline(place, replace(wish, timeline=timeline)):
+    store.report(request.report("check", beside))
+    with listening(lambda line: store.report(request.report("check", f"{beside}: {line}"))):
+        timeline = restore_in_place.make(place, request.moment)
+    if reason := restore_in_place.begin_timeline(place, replace(request, timeline=timeline)):
         raise Refused(reason)
-    Replaced(present, wish.moment).write(place.new)
+    Replaced(current, request.moment).write(place.new)
     prepared = place.kept(identifier(place, place.new))
     place.new.rename(prepared)
     journal.sync(prepared.parent)
-    _tell_ready(place, store, wish)
+    _report_ready(place, store, request)
 
 
-def _is_prepared(folder: Path, present: str, moment: str) -> bool:
-    replaced = Replaced.read(folder)
-    return replaced is not None and (replaced.identifier, replaced.moment) == (present, moment)
+def _is_prepared(directory: Path, current: str, target_time: str) -> bool:
+    replaced = Replaced.read(directory)
+    return replaced is not None and (replaced.identifier, replaced.moment) == (current, target_time)
 
 
-def _tell_ready(place: Place, store: Store, wish: Journal) -> None:
-    want_backup(place.data, f"the cluster is being restored to {wish.moment}")
-    tell(place, store)
-    store.report(wish.report("ready", f"the data of {wish.moment} is ready"))
+def _report_ready(place: Place, store: Store, request: Journal) -> None:
+    want_backup(place.data, f"the cluster is being restored to {request.moment}")
+    report_kept_data(place, store)
+    store.report(request.report("ready", f"the data of {request.moment} is ready"))
 
 
 def _require_no_primary(store: Store) -> None:
     """Raise Refused if a primary runs. A member whose server cannot start may hold the leader lock for minutes."""
-    leader = store.look().leader
+    leader = store.read().leader
     if leader is not None and leader.member.data.get("state") == "running":
         raise Refused(f"{leader.name} is running as the primary again. To fix: repeat the command")
