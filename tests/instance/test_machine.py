@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import stat
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -200,3 +201,13 @@ def test_data_of_another_user_is_refused_with_a_fix(tmp_path: Path) -> None:
                 }
             )
         )
+
+
+def test_configure_prints_no_password(tmp_path: Path) -> None:
+    programs = tmp_path / "usr/lib/postgresql/18/bin"
+    programs.mkdir(parents=True)
+    (programs / "postgres").touch()
+    variables = {"PGHERD_POD_ROOT": str(tmp_path), "HOSTNAME": "pod-0", "POD_IP": "127.0.0.1"}
+    output = subprocess.check_output([sys.executable, "-m", "pgherd_instance", "configure"], env=variables, text=True)
+    passwords = [line.strip() for line in output.splitlines() if "password" in line]
+    assert passwords == ["password: <redacted>"] * 3, "superuser, replication and Patroni's REST API"

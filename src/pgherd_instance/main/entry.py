@@ -50,7 +50,8 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | No
 def show(_: Sequence[str]) -> int:
     """Print the configuration without passwords, and change nothing."""
     configured = configure(*prepare())
-    for role in configured.patroni["postgresql"]["authentication"].values():
+    rest_api = configured.patroni["restapi"].get("authentication")
+    for role in filter(None, [*configured.patroni["postgresql"]["authentication"].values(), rest_api]):
         role["password"] = "<redacted>"
     yaml.safe_dump(configured.patroni, sys.stdout, sort_keys=False)
     return 0
