@@ -14,9 +14,9 @@ from typing import Self
 
 import psycopg
 import pytest
-from instance.test_room import fill
 
 from instance.pods import DCS, INITDB, Pod, Pods, wait
+from instance.test_disk_space import fill
 from instance.test_upgrade import (
     DEATHS,
     SOURCE,

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 import yaml
-from instance.test_past import archived
 
 from instance.pods import Pods, wait
+from instance.test_restore_in_place import archived
 from instance.test_upgrade import archives
 from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE

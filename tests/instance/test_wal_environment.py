@@ -10,7 +10,7 @@ import pytest
 from instance.environments import A, B, C
 from pgarchive.environment import read
 from pgherd_instance.config.environment import parse
-from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, folder, has_directory, variables, write
+from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, directory, has_directory, variables, write
 
 HERE = {"PGHERD_BUCKETS": "/srv", "WAL_BUCKET_SCOPE_PREFIX": ""}
 
@@ -148,7 +148,7 @@ def test_the_directory_holds_exactly_the_variables_and_is_private(tmp_path: Path
     write(place, {"A": "2", "B": "3"})
     assert {file.name: file.read_text() for file in place.iterdir()} == {"A": "2", "B": "3"}
     assert (place.stat().st_mode & 0o777, (place / "A").stat().st_mode & 0o777) == (0o700, 0o600)
-    assert folder(parse(B), CLONE) == Path("/run/etc/wal-e.d/env-clone-acid-shop-old")
+    assert directory(parse(B), CLONE) == Path("/run/etc/wal-e.d/env-clone-acid-shop-old")
 
 
 def test_a_key_of_several_lines_arrives_whole(tmp_path: Path) -> None:
