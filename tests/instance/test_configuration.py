@@ -83,7 +83,7 @@ def test_a_member_without_data_takes_the_version_of_its_cluster() -> None:
 
 
 def test_a_version_that_is_not_installed_is_refused_with_those_that_are() -> None:
-    with pytest.raises(ConfigurationError, match=r"^PGVERSION: needs PostgreSQL 13.*Installed are 14, 15, 16, 17, 18"):
+    with pytest.raises(ConfigurationError, match=r"^PGVERSION: needs PostgreSQL 13.* version: 14, 15, 16, 17, 18"):
         patroni({**A, "PGVERSION": "13"})
     with pytest.raises(ConfigurationError, match=r"pgroot/data: needs PostgreSQL 12"):
         patroni(A, data_version="12")
