@@ -37,4 +37,4 @@ def test_a_member_replays_two_peaks_of_settings_again(pods: Pods) -> None:
     replica.end()
     replica.start()
     wait("the replica streams", replica.is_streaming, replica, primary)
-    assert "max_connections is 150 for this start" in replica.log()
+    assert "raising max_connections to 150 for this start" in replica.log()

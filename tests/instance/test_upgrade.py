@@ -111,7 +111,7 @@ def test_upgrade_and_back(pods: Pods) -> None:
 
     The second upgrade finds an archive that has the WAL of the first one."""
     first, second, third = made = cluster(pods, "up", 3, **pods.archive("up"))
-    assert "there are 3 members, and 2 were expected" in upgrade(first, 2)
+    assert "expected 2 members, found 3" in upgrade(first, 2)
     first.sql("CREATE TABLE held (id int, kind regproc)")
     assert "ALTER TABLE" in upgrade(first, 3, "--check")
     assert report(pods, first)["phase"] == "failed"
@@ -124,7 +124,7 @@ def test_upgrade_and_back(pods: Pods) -> None:
     for replica in (second, third):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, TARGET), *made)
     wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
-    assert report(pods, first)["message"] == f"PostgreSQL {TARGET} serves since the upgrade"
+    assert report(pods, first)["message"] == f"PostgreSQL {TARGET} is running after the upgrade"
     assert file_of(second, "before").stat().st_ino == inode
     for pod in made:
         is_sound(pod, TARGET)
