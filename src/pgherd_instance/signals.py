@@ -13,9 +13,9 @@ import signal
 from collections.abc import Callable
 
 STOP = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGQUIT})
-ANEW = signal.SIGUSR1
+RESTART = signal.SIGUSR1
 """Asks the supervisor to shut PostgreSQL down cleanly and re-execute the main program (``upgrade``)."""
-WATCHED = STOP | {signal.SIGCHLD, signal.SIGHUP, ANEW}
+WATCHED = STOP | {signal.SIGCHLD, signal.SIGHUP, RESTART}
 
 
 class _Timespec(ctypes.Structure):

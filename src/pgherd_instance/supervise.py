@@ -1,23 +1,21 @@
-"""The process above Patroni: the container's main process.
+"""The supervisor: the container's main process, and the parent of Patroni.
 
-Invariant: this process ends only when no process of the pod is left. It is pid 1 of the container or, where there is no
-process namespace, a child sub-reaper, so every orphan below becomes its child, and ``waitpid`` saying "no child" proves
-that nothing is left.
+Invariant: it exits only after all other processes of the pod. It is PID 1 or, without a PID namespace, a child
+subreaper. So it adopts every orphan, and having no children proves that no process is left.
 
-* TERM, INT and QUIT reach Patroni as TERM: it stops PostgreSQL cleanly and releases the leader lease. No limit of our
-  own: the pod's grace period is the limit, and the node enforces it.
-* HUP reaches Patroni as HUP (reload), and so does a changed certificate.
-* When Patroni dies by itself, the postmaster is ended at once (``postmaster``), then everything else, and this process
-  ends with Patroni's status, so that the node starts the pod anew.
+* SIGTERM, SIGINT and SIGQUIT are forwarded as SIGTERM: Patroni stops PostgreSQL cleanly and releases the leader lock.
+  The only timeout is the pod's grace period, which the node enforces.
+* SIGHUP or a changed certificate makes Patroni reload.
+* If Patroni dies, the postmaster is stopped at once, and then all other processes. The supervisor exits with Patroni's
+  status, so that the node restarts the container.
 * If Patroni hangs until its leader lock is about to expire, all processes are stopped in the same way. ``watchdog``
   decides if the container exits or starts them again itself.
-* USR1 starts everything anew: Patroni and PostgreSQL end in order, and this process turns into the pod's main program
-  again, with the environment that the pod was given. So does a Patroni whose data are not those that the store names
-  (``upgrade``). The container goes on, so no back-off of the node keeps clients waiting.
-* When this process is killed, the kernel sends Patroni TERM.
+* SIGUSR1 stops Patroni and PostgreSQL cleanly and re-executes the pod's main program (``reexec``). So does a system
+  identifier that differs from the DCS (``upgrade``). The container keeps running, so clients never wait for a back-off.
+* If the supervisor is killed, the kernel sends SIGTERM to Patroni.
 
-It is there once per pod for the pod's whole life, so it is a program of its own that imports little (6 MB instead of
-24): ``entry`` turns into it, with the environment that Patroni shall have.
+It runs for the life of every pod, so it is a separate program with few imports (6 MB instead of 24). ``entry`` executes
+it with Patroni's environment.
 """
 
 from __future__ import annotations
@@ -46,40 +44,40 @@ LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
 PR_SET_CHILD_SUBREAPER = 36
 Version = tuple[int, ...]
-LOOK_AT_CERTIFICATES = 10.0
-# How long a primary may go on after its deadline when the whole machine was suspended: the kernel's timers stood still.
-LOOK_AT_DEADLINE = 1.0
-LAST_BREATH = 10.0
+CERTIFICATE_INTERVAL = 10.0
+# Limits how long a primary outlives its deadline after the machine was suspended, which stops the kernel's timers.
+DEADLINE_INTERVAL = 1.0
+KILL_TIMEOUT = 10.0
 HUNG = -1
 """Stands for the exit status of a Patroni that the watchdog killed."""
 
 
 class Helper(Protocol):
-    """A program beside Patroni."""
+    """A program that runs next to Patroni."""
 
-    def look(self) -> None:
-        """Start it when it is time."""
+    def tick(self) -> None:
+        """Start the program if it is due."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """``DATA PATRONI_YML [CERTIFICATE...]``; returns the exit status of the container."""
+    """``DATA PATRONI_YML [CERTIFICATE...]``. Return the exit status of the container."""
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     data, patroni_yml, *certificates = map(Path, arguments)
     return run([sys.executable, "-m", "pgherd_instance.patroni", str(patroni_yml)], data, certificates)
 
 
 def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int:
-    """Run Patroni until it ends; returns the exit status for this process.
+    """Run Patroni until it exits, and return the exit status for this process.
 
-    ``data`` is the data folder; a change of one of the ``certificates`` makes Patroni reload.
+    ``data`` is the data directory. A change to one of the ``certificates`` makes Patroni reload.
     """
     signals.hold()
     volume_lock.hold(data)
     given = reexec.given()
     libc = ctypes.CDLL(None, use_errno=True)
     libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    if postmaster.end(data):
-        logger.warning("a PostgreSQL of an earlier run was still there and has been stopped")
+    if postmaster.stop(data):
+        logger.warning("stopped a PostgreSQL server left by an earlier run")
     child = bound_to_this()
     deadline = watchdog.Deadline.create()
     versions = _versions(certificates)
@@ -88,13 +86,13 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child))
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
     patroni.returncode = status
-    _end_the_rest(data, gently=gently or status == reexec.OTHER_DATA)
+    _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)
     if status == HUNG:
         if given and watchdog.restart_may_be_delayed():
             logger.warning("starting Patroni again in this container, because Kubernetes could delay a new container")
             reexec.start(given, other_data=False)
         return 128 + signal.SIGKILL
-    if given and status in (reexec.OTHER_DATA, reexec.ASKED_FOR):
+    if given and status in (reexec.OTHER_DATA, reexec.REQUESTED):
         reexec.start(given, other_data=status == reexec.OTHER_DATA)
     return 0 if gently and status in (0, 128 + signal.SIGTERM) else status or 1
 
@@ -106,34 +104,36 @@ def _wait(
     deadline: watchdog.Deadline,
     helpers: Sequence[Helper],
 ) -> tuple[int, bool]:
-    """(Patroni's status as a shell would say it, whether PostgreSQL may take its time to end)."""
-    asked = starts_anew = False
+    """Supervise Patroni. Return (its shell-style exit status, True if PostgreSQL may shut down cleanly)."""
+    asked = restarting = False
     while True:
         status = _reap(patroni)
         if status is not None:
-            if starts_anew:
-                return reexec.ASKED_FOR, True
+            if restarting:
+                return reexec.REQUESTED, True
             if not asked:
-                reason = termination_log.left()
-                logger.error("Patroni ended by itself with status %d%s", status, f". {reason}" if reason else "")
+                reason = termination_log.read()
+                logger.error("Patroni exited unexpectedly with status %d%s", status, f". {reason}" if reason else "")
             return status, asked
         time_left = deadline.get() - watchdog.now()
         if time_left <= 0:
-            logger.error("Patroni did not renew the leader lock in time; PostgreSQL ends before another member leads")
+            logger.error("Patroni did not renew the leader lock in time; stopping PostgreSQL before a failover")
             os.kill(patroni, signal.SIGKILL)
-            is_stopping = asked and not starts_anew
+            is_stopping = asked and not restarting
             return 128 + signal.SIGKILL if is_stopping else HUNG, False
         for helper in () if asked else helpers:
-            helper.look()
-        number = signals.wait(LOOK_AT_CERTIFICATES if time_left == watchdog.NEVER else min(time_left, LOOK_AT_DEADLINE))
+            helper.tick()
+        number = signals.wait(
+            CERTIFICATE_INTERVAL if time_left == watchdog.NEVER else min(time_left, DEADLINE_INTERVAL)
+        )
         if number in STOP:
             if not asked:
                 logger.info("stopping: Patroni stops PostgreSQL and releases the leader lease")
-            asked, starts_anew = True, False
+            asked, restarting = True, False
             os.kill(patroni, signal.SIGTERM)
-        elif number == signals.ANEW and not asked:
-            logger.info("starting anew: Patroni and PostgreSQL end in order")
-            asked = starts_anew = True
+        elif number == signals.RESTART and not asked:
+            logger.info("restarting: shutting down Patroni and PostgreSQL")
+            asked = restarting = True
             os.kill(patroni, signal.SIGTERM)
         elif number == signal.SIGHUP:
             os.kill(patroni, signal.SIGHUP)
@@ -144,13 +144,13 @@ def _wait(
 
 
 def _versions(files: Sequence[Path]) -> list[Version]:
-    """Differs when a file was written or replaced; a mounted Secret is replaced by way of a link."""
+    """Return values that change when a file is written, or replaced through a link as in a mounted Secret."""
     found: list[Version] = []
     for file in files:
         try:
             state = file.stat()
         except OSError:
-            # Being replaced at this moment; the next look sees it.
+            # The file is being replaced. The next check will see it.
             found.append(())
         else:
             found.append((state.st_ino, state.st_size, state.st_mtime_ns))
@@ -158,7 +158,7 @@ def _versions(files: Sequence[Path]) -> list[Version]:
 
 
 def _reap(patroni: int) -> int | None:
-    """Collect every dead child; Patroni's status when it is among them."""
+    """Reap all dead children. Return Patroni's exit status if it is one of them."""
     status = None
     with contextlib.suppress(ChildProcessError):
         while True:
@@ -171,14 +171,14 @@ def _reap(patroni: int) -> int | None:
     return status
 
 
-def _end_the_rest(data: Path, *, gently: bool) -> None:
-    """Until there is no child: first the postmaster as it wants to be ended, then whatever else there is.
+def _stop_remaining(data: Path, *, gently: bool) -> None:
+    """Stop the postmaster, then kill all remaining children.
 
-    A paused Patroni ends without stopping PostgreSQL; the pod still ends, so PostgreSQL has to.
+    A paused Patroni exits without stopping PostgreSQL, which must not outlive the pod.
     """
-    if postmaster.end(data, gently=gently):
+    if postmaster.stop(data, gently=gently):
         logger.warning("PostgreSQL was still running without Patroni and has been stopped")
-    deadline = time.monotonic() + LAST_BREATH
+    deadline = time.monotonic() + KILL_TIMEOUT
     while children := postmaster.children(os.getpid()):
         for pid in children:
             with contextlib.suppress(ProcessLookupError):
@@ -187,9 +187,9 @@ def _end_the_rest(data: Path, *, gently: bool) -> None:
         signal.sigtimedwait({signal.SIGCHLD}, 0.2)
         _reap(0)
         if time.monotonic() > deadline:
-            # A process in uninterruptible sleep can't be ended by anyone; the node sees it.
-            logger.error("processes %s do not end", ", ".join(map(str, children)))
-            deadline = time.monotonic() + LAST_BREATH
+            # A process in uninterruptible sleep cannot be killed. Keep waiting, so that the node notices.
+            logger.error("processes %s do not exit", ", ".join(map(str, children)))
+            deadline = time.monotonic() + KILL_TIMEOUT
 
 
 if __name__ == "__main__":

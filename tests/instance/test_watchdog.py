@@ -1,4 +1,4 @@
-"""No two members take writes at a time, also when Patroni of the primary stands still."""
+"""Two members never accept writes at the same time, even if the primary's Patroni hangs."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def writing(*pods: Pod) -> Iterator[list[Writer]]:
 
 
 def deadline(pod: Pod) -> float:
-    """What Patroni has told the supervisor, read from the memory that they share."""
+    """Read the watchdog's state from the memory that Patroni and the supervisor share."""
     assert pod.process is not None
     for file in Path(f"/proc/{pod.process.pid}/fd").iterdir():
         if "pgherd-watchdog" in os.readlink(file):

@@ -70,5 +70,5 @@ def roll_back(place: Place, store: Store, request: Journal, options: argparse.Na
             raise checks.Refused("the previous version did not catch up in time")
 
     preparation.catch_up(place, preparation.Source.here(request.source), say=limited)
-    postmaster.end(place.data.with_name(request.beside), gently=True)
+    postmaster.stop(place.data.with_name(request.beside), gently=True)
     stop_the_server(place, store, request, waits=options.wait)

@@ -237,6 +237,6 @@ def clean_up(_: Sequence[str]) -> int:
     place = Place.configured(connection.patroni())
     with lock.held(place.directory) as acquired:
         if acquired and not (place.directory / FOLLOWS).exists():
-            postmaster.end(place.new)
+            postmaster.stop(place.new)
             forget(place, Source.here(""))
     return 0

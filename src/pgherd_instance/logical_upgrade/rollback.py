@@ -135,4 +135,4 @@ def give_up(place: Place) -> None:
     note = read(place)
     forget(place)
     if note is not None:
-        postmaster.end(place.data.with_name(note.folder), gently=True)
+        postmaster.stop(place.data.with_name(note.folder), gently=True)

@@ -45,7 +45,7 @@ class BackupTimer:
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Start the program if it is due. Call this every few seconds."""
         if self._directory is None or (self._program is not None and self._program.poll() is None):
             return

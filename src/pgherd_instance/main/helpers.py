@@ -34,7 +34,7 @@ class Archiver:
         self._process: subprocess.Popen[bytes] | None = None
         self._started = -ARCHIVER_RESTART_INTERVAL
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Start the archiver unless it is running. Call this every few seconds."""
         if not (self._socket and self._environment) or time.monotonic() < self._started + ARCHIVER_RESTART_INTERVAL:
             return
@@ -69,7 +69,7 @@ class UpgradeHelper:
         self._program: subprocess.Popen[bytes] | None = None
         self._started = -UPGRADE_RESTART_INTERVAL
 
-    def look(self) -> None:
+    def tick(self) -> None:
         """Start the required program unless one is running. Call this every few seconds."""
         runs = self._program is not None and self._program.poll() is None
         if runs or time.monotonic() < self._started + UPGRADE_RESTART_INTERVAL:

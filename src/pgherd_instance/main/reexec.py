@@ -19,7 +19,7 @@ MOVED = "PGHERD_OTHER_DATA"
 """Set if the local data has a different system identifier than the DCS."""
 OTHER_DATA = 75
 """Exit status of Patroni in that case (:mod:`pgherd_instance.patroni.upgrades`)."""
-ASKED_FOR = 76
+REQUESTED = 76
 """The supervisor's substitute for Patroni's exit status after a requested restart."""
 
 

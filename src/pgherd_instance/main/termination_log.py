@@ -113,7 +113,7 @@ def write(reason: str) -> None:
         file.write(reason)
 
 
-def left() -> str:
+def read() -> str:
     """Return the current termination message."""
     try:
         return termination_log().read_text()

@@ -1,22 +1,22 @@
 """The supervisor is the watchdog of a primary.
 
-Invariant: **no PostgreSQL of this pod takes a write after another member may have taken the leader lock.** While
-Patroni works, it sees to that itself: a primary that cannot renew the lock is demoted. A Patroni that stands still
-(stopped, deadlocked, waiting for a dead disk) cannot, and its PostgreSQL would go on beside the next primary. So the
-process above Patroni ends the primary before the lock can pass.
+Invariant: **this pod's PostgreSQL accepts no write after another member may have taken the leader lock.** A working
+Patroni ensures this itself, by demoting a primary that cannot renew the lock. A hung Patroni (stopped, deadlocked or
+blocked on a dead disk) cannot, which would leave two primaries. So the supervisor stops the primary before the lock
+expires.
 
-How it knows the moment:
+The deadline:
 
-* The lock passes ``ttl`` seconds after its last renewal, at the earliest. Nobody here knows when the renewal reached
-  the store, only when it was sent. So the time runs from the moment *before* the last renewal that succeeded was sent.
-* Patroni decides when its watchdog is on, and for how long one renewal counts (``ttl`` less ``safety_margin``; it tells
-  a changed ``ttl`` with the first renewal that carries it). We are one of its watchdogs (``patroni.keepalive``), so all
-  of this is as for a hardware watchdog: on from the promotion until PostgreSQL has no more clients, off for replicas
-  and during a pause, and renewed in failsafe mode when all members agree.
-* A slow loop harms nothing as long as a renewal arrives in time. If none does, Patroni demotes its primary earlier than
-  we would end it, and switches us off as soon as the last client is gone.
-* The clock is the one that goes on while the machine is suspended. When a whole pod or machine stood still, the
-  supervisor wakes up together with PostgreSQL and looks at that clock first.
+* The lock expires no earlier than ``ttl`` seconds after its last renewal. The pod does not know when a renewal reached
+  the DCS, so it counts from just *before* the last successful renewal was sent.
+* Patroni decides when the watchdog is active, and how long a renewal lasts: ``ttl`` minus ``safety_margin``. A changed
+  ``ttl`` applies from the first renewal that carries it. The supervisor acts like a hardware watchdog
+  (``patroni.keepalive``): active from the promotion until PostgreSQL has no clients left, inactive on replicas and
+  during a pause, and renewed in failsafe mode if all members agree.
+* A slow loop is harmless if a renewal arrives in time. Otherwise Patroni demotes the primary before the deadline, and
+  disables the watchdog once the last client is gone.
+* The clock keeps counting while the machine is suspended. If the whole pod or machine was frozen, the supervisor wakes
+  up together with PostgreSQL and checks the clock first.
 
 At the deadline, Patroni is killed first, so that it cannot start PostgreSQL again. Then the container exits. This
 proves to the operator that the primary is dead, and a synchronous standby takes over at once.
@@ -25,8 +25,8 @@ A container that started less than ten minutes ago does not exit, but starts its
 its restart by up to five minutes (``CrashLoopBackOff``). If no replica is synchronous at that time, only this member
 may become the primary, and the cluster would be down for the whole delay.
 
-The two processes share eight bytes of memory: the moment at which the primary has to end. The supervisor imports this
-module, so it imports little.
+The two processes share eight bytes of memory, which hold the deadline. The supervisor imports this module, so it has
+few imports.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ VARIABLE = "PGHERD_WATCHDOG"
 NEVER = math.inf
 BACK_OFF_RESET = 600.0
 """Seconds that a container must run until the kubelet forgets its earlier restarts."""
-_MOMENT = struct.Struct("d")
+_SECONDS = struct.Struct("d")
 
 
 def now() -> float:
-    """Seconds; also counts the time during which the machine was suspended, and is never set."""
+    """Return monotonic seconds, including any time during which the machine was suspended."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
@@ -58,7 +58,7 @@ def restart_may_be_delayed() -> bool:
 
 
 class Deadline:
-    """The moment (see ``now``) at which the primary of this pod has to end; ``NEVER`` when there is none."""
+    """The time (see ``now``) at which this pod's primary must stop, or ``NEVER``."""
 
     def __init__(self, file: int) -> None:
         self.file = file
@@ -69,8 +69,8 @@ class Deadline:
         deadline.set(NEVER)
         return deadline
 
-    def set(self, moment: float) -> None:
-        os.pwrite(self.file, _MOMENT.pack(moment), 0)
+    def set(self, seconds: float) -> None:
+        os.pwrite(self.file, _SECONDS.pack(seconds), 0)
 
     def get(self) -> float:
-        return float(_MOMENT.unpack(os.pread(self.file, _MOMENT.size, 0))[0])
+        return float(_SECONDS.unpack(os.pread(self.file, _SECONDS.size, 0))[0])

@@ -31,7 +31,7 @@ def find(data: Path) -> int | None:
         return None
 
 
-def end(data: Path, *, gently: bool = False) -> bool:
+def stop(data: Path, *, gently: bool = False) -> bool:
     """Stop the postmaster. Return True if it was running.
 
     Uses an immediate shutdown, then SIGKILL. Committed rows are safe in the WAL. ``gently`` first tries a fast
