@@ -12,11 +12,10 @@ from pgherd.controllers.planning import plan_tear_down
 from pgherd.desired.replicas import replica_count
 from pgherd.forecast.forecast import forecast
 from pgherd.plan.comparison.template import template_of
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
-from pgherd.plan.steps import Delete, Impact
+from pgherd.plan.steps import Delete, Impact, Switchover
 from plan.worlds import CRASHING, LEADER, NOW, REPLICA, deleted, make_cluster
 
 SMALL, LARGE = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))

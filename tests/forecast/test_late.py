@@ -19,7 +19,7 @@ from desired.variations import VARIATIONS
 from forecast.test_changes import POSSIBLE, changed, living
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
-from pgherd.forecast.happenings import HAPPENINGS
+from pgherd.forecast.simulation import HAPPENINGS
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact, Step

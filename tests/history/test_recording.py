@@ -9,9 +9,8 @@ from pgherd.history.durations import measured
 from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.recording import LONGEST, Moment, begin, fail, foretell, identity, rest, rested
 from pgherd.history.sentences import deviations, outcome
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.plan import Plan, Section
-from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Wait
+from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
 
 START = datetime(2026, 12, 17, 12, tzinfo=UTC)
 EDIT = (Cause(Origin.MANIFEST, note="somebody wrote something"),)

@@ -13,8 +13,8 @@ from pgherd.act.ebs import EbsVolume, NotYet
 from pgherd.act.volumes import adjust
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES
+from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import ASKED, AdjustVolume, Wish
-from pgherd.plan.volumes.sizes import ADJUSTED
 
 SMALL = EbsVolume(size=5, type="gp3", iops=3000, throughput=125, is_changing=False)
 FASTER = Wish(5, iops=4000)

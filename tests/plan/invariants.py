@@ -16,7 +16,6 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.world import World
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import (
     Apply,
@@ -28,6 +27,7 @@ from pgherd.plan.steps import (
     RecreatePod,
     RestartMember,
     Step,
+    Switchover,
 )
 
 

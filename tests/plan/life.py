@@ -24,8 +24,8 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.effects import take_effect
-from pgherd.forecast.happenings import HAPPENINGS
 from pgherd.forecast.pods import pods_are_counted, pods_start
+from pgherd.forecast.simulation import HAPPENINGS
 from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster

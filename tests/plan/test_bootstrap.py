@@ -12,7 +12,7 @@ from pgherd.controllers.events import failure_reason
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, Running, Waiting
 from pgherd.facts.workloads import REVISION
-from pgherd.plan.members.rolling import reasons
+from pgherd.plan.members.rolling_update import reasons
 from pgherd.plan.status import StatusFacts, derive_status, same
 from plan.worlds import LEADER, One, make_cluster, plan
 

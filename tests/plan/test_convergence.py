@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
 from pgherd.facts.view import fields
-from pgherd.forecast.happenings import HAPPENINGS
+from pgherd.forecast.simulation import HAPPENINGS
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.deletion.tear_down import FINALIZER
 from plan.life import NOBODY_HAS_IT, Life

@@ -14,7 +14,7 @@ from desired.contexts import configuration
 from operation_objects import operation
 from pgherd.controllers.planning import is_going, plan_tear_down
 from pgherd.facts.observed import Observed
-from pgherd.plan.deletion.outlook import deletion_outlook
+from pgherd.plan.deletion.preview import deletion_outlook
 from pgherd.plan.steps import Delete
 from plan.worlds import LEADER, NOW, REPLICA, TERMINATING, deleted, effects, lines, observed
 

@@ -9,10 +9,9 @@ import pytest
 
 from operation_objects import operation
 from pgherd.api.operation import Action
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.operations import ACTIONS, KEPT
 from pgherd.plan.operations.steps import ForOperation
-from pgherd.plan.steps import PatchObject
+from pgherd.plan.steps import PatchObject, Switchover
 from plan.worlds import CRASHING, FORMER, LEADER, REPLICA, lines, plan
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"

@@ -16,7 +16,7 @@ from pgherd.facts.secret import Secret
 from pgherd.forecast.databases import bootstrapped
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
-from pgherd.forecast.happenings import settle
+from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import World
 from pgherd.plan.planner import plan_cluster
 from plan.worlds import LEADER, NOW, REPLICA, decoded, lines, make_cluster

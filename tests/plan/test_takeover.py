@@ -37,7 +37,7 @@ from pgherd.plan.comparison.template import template_of
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Adopt, PatchObject
-from pgherd.plan.takeover.adoption import was_taken_over
+from pgherd.plan.takeover import was_taken_over
 from plan.worlds import NOW, applied, context, decoded
 
 Objects = dict[str, dict[str, Any]]

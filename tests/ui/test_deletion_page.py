@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from pgherd.facts.key import Key
-from pgherd.plan.deletion.outlook import DeletionOutlook
+from pgherd.plan.deletion.preview import DeletionOutlook
 from pgherd.ui.clock import Clock
 from pgherd.ui.rendering import TEMPLATES, breakable
 

@@ -20,7 +20,6 @@ from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.steps import (
     CopyBeside,
     CreateOperation,
@@ -51,6 +50,7 @@ from pgherd.plan.steps import (
     RestartMember,
     SetSuperuserPassword,
     Step,
+    Switchover,
     Wait,
 )
 from pgherd.plan.volumes.provider import AdjustVolume

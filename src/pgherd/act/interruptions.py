@@ -7,9 +7,8 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from pgherd.act import members, poolers, upgrades
 from pgherd.act.clients import Clients, Target
 from pgherd.patroni.client import Members
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.steps import ExchangeData, Failover, NameData, TakeOver
-from pgherd.plan.steps import RecreatePod, RestartMember
+from pgherd.plan.steps import RecreatePod, RestartMember, Switchover
 
 Interruption = RestartMember | RecreatePod | Switchover | Failover | TakeOver | ExchangeData | NameData
 

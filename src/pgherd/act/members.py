@@ -9,9 +9,8 @@ from __future__ import annotations
 from pgherd.errors import PatroniError, Unreachable
 from pgherd.facts.members import Member
 from pgherd.patroni.client import UNAUTHORIZED, Members
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
-from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember
+from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Switchover
 
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0

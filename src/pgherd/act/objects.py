@@ -18,7 +18,7 @@ from pgherd.facts.workloads import PodDisruptionBudget, StatefulSet
 from pgherd.kube import adoption
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of
-from pgherd.plan.children.surroundings import SHARED_KINDS
+from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, DrawLogin, ForgetState, Manifest, PatchObject
 from pgherd.postgres.passwords import draw_password

@@ -17,8 +17,8 @@ from pgherd.facts.config_and_storage import PersistentVolume
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES, PODS
+from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, Wish
-from pgherd.plan.volumes.sizes import ADJUSTED
 
 DATA = "/home/postgres/pgdata"
 GROW = f"""

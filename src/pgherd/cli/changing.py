@@ -15,7 +15,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.planning import PlanOptions, show_one
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import PgherdError
-from pgherd.forecast.effects import merged
+from pgherd.facts.merge_patch import merged
 from pgherd.inspection.findings import findings
 from pgherd.inspection.line_numbers import Document
 from pgherd.inspection.overview import find

@@ -30,7 +30,7 @@ from pgherd.inspection.offline import offline_context, unseen
 from pgherd.inspection.session import Session
 from pgherd.inspection.settings import Settings, defaults, of_cluster, of_file
 from pgherd.plan.configuration_change import Consequence, Disruption, consequence
-from pgherd.plan.takeover.adoption import was_taken_over
+from pgherd.plan.takeover import was_taken_over
 
 Contexts = Callable[[Postgresql, OperatorConfiguration], Awaitable[Context]]
 

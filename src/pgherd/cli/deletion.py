@@ -17,7 +17,7 @@ from pgherd.inspection.overview import find
 from pgherd.inspection.session import Session
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.plan.deletion.outlook import DeletionOutlook, deletion_outlook
+from pgherd.plan.deletion.preview import DeletionOutlook, deletion_outlook
 
 GONE_WITHIN = 600.0
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from pgherd.plan.deletion.tear_down import ALL_GONE, DELETED, RELEASE
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
-from pgherd.plan.operations.upgrade import FAILED, SUCCEEDED
+from pgherd.plan.operations.version import FAILED, SUCCEEDED
 from pgherd.plan.steps import (
     Apply,
     CreateSecret,

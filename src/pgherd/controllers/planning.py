@@ -41,9 +41,9 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import build_context
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.leadership.cluster_role import role_change
+from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.rights import without_rights
 from pgherd.plan.status import StatusFacts
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password

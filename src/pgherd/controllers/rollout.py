@@ -23,8 +23,8 @@ from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
+from pgherd.plan.rollout_slots import needs_turn
 from pgherd.plan.steps import Wait
-from pgherd.plan.turns import needs_turn
 
 
 @dataclass

@@ -12,6 +12,7 @@ from pgherd.facts.archive import TAG
 from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
 from pgherd.facts.members import PatroniCluster, PendingChange
+from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import FORMER_DATA, REPORT
@@ -20,9 +21,8 @@ from pgherd.forecast.members import lead, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created
 from pgherd.forecast.world import World
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
-from pgherd.plan.children.surroundings import SHARED_KINDS
+from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.steps import (
     CopyBeside,
     CreateOperation,
@@ -54,10 +54,11 @@ from pgherd.plan.steps import (
     RestartMember,
     SetSuperuserPassword,
     Step,
+    Switchover,
     Wait,
 )
+from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import AdjustVolume
-from pgherd.plan.volumes.sizes import ADJUSTED
 
 PATRONI_DEFAULTS = {
     "max_connections": "100",
@@ -300,16 +301,3 @@ def _configure(world: World, patch: Manifest) -> None:
 
 def _printed(name: str, value: Any) -> str:
     return PATRONI_DEFAULTS.get(name, "") if value is None else str(value)
-
-
-def merged(target: Any, patch: Any) -> Any:
-    """JSON merge patch (RFC 7396)."""
-    if not isinstance(patch, dict):
-        return patch
-    result = dict(target) if isinstance(target, dict) else {}
-    for key, value in patch.items():
-        if value is None:
-            result.pop(key, None)
-        else:
-            result[key] = merged(result.get(key), value)
-    return result

@@ -24,10 +24,10 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
 from pgherd.forecast.effects import take_effect
-from pgherd.forecast.happenings import settle
+from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.leadership.candidates import maximum_lag
-from pgherd.plan.members.rolling import trouble_of
+from pgherd.plan.members.rolling_update import trouble_of
 from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.operations.steps import is_bookkeeping
 from pgherd.plan.plan import Blocked, Plan

@@ -1,7 +1,7 @@
 """What Kubernetes does by itself: controllers look at what was written, pods come, run and go.
 
 Each function is one kind of happening, and does all of it that can happen now. Their order is free: the forecast lets
-them take turns until everything rests (:mod:`pgherd.forecast.happenings`), tests let them come late.
+them take turns until everything rests (:mod:`pgherd.forecast.simulation`), tests let them come late.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from pgherd.facts.config_and_storage import ConfigMap, SecretObject
 from pgherd.facts.services import Endpoints
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.former_children import child_differences
+from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.steps import Apply, Manifest, Step
 
 MISSING = "it does not exist"

@@ -14,8 +14,8 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.workloads import CronJob
-from pgherd.plan.condition import DerivedCondition
-from pgherd.plan.volumes.room import is_shared
+from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
 Former = Mapping[str, Any]

@@ -19,7 +19,7 @@ from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
 from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import path_of
 from pgherd.plan.comparison.template import images, template_digest
-from pgherd.plan.members.place import moves
+from pgherd.plan.members.discovery import moves
 
 RENAMED = (
     "Credential Secrets get new names and keep their passwords. The Secrets with the former names stay, and pgherd "

@@ -26,7 +26,7 @@ from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import FormerSecrets, credential, former_secrets
-from pgherd.plan.takeover.adoption import was_taken_over
+from pgherd.plan.takeover import was_taken_over
 
 
 def build_context(

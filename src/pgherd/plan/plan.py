@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.plan.steps import Step, Wait
@@ -86,3 +87,13 @@ class Plan:
         """Seconds after which to look again even if no event comes; None when nothing is awaited."""
         waits = [step.seconds for step in self.steps if isinstance(step, Wait)]
         return min([*waits, *(item.seconds for item in self.blocked if item.seconds is not None)], default=None)
+
+
+@dataclass(frozen=True)
+class DerivedCondition:
+    """One condition without its time."""
+
+    type: ConditionType
+    status: bool | None
+    reason: Reason
+    message: str = ""

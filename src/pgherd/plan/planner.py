@@ -16,18 +16,17 @@ from dataclasses import dataclass, replace
 
 from pgherd.errors import ManifestError
 from pgherd.plan.apply import plan_adopted, plan_disruption, plan_endpoints, plan_services
-from pgherd.plan.children.backup_proof import plan_backup_proof
+from pgherd.plan.children.backup_jobs import plan_backup_proof, plan_logical_backup
 from pgherd.plan.children.event_streams import plan_event_streams
-from pgherd.plan.children.logical_backup import plan_logical_backup
 from pgherd.plan.children.network_policy import plan_network_policy
 from pgherd.plan.children.obsolete import plan_obsolete
 from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
-from pgherd.plan.children.surroundings import plan_surroundings
+from pgherd.plan.children.service_account import plan_surroundings
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.databases import plan_databases
-from pgherd.plan.databases.former_members import plan_former_members
+from pgherd.plan.databases.departed_users import plan_former_members
 from pgherd.plan.databases.grants import plan_grants
 from pgherd.plan.databases.personal_logins import plan_personal_logins
 from pgherd.plan.databases.pooler_lookup import plan_pooler_lookup
@@ -38,20 +37,20 @@ from pgherd.plan.databases.rotation import plan_former_logins, plan_rotation
 from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
 from pgherd.plan.deletion.finalizer import plan_finalizer
-from pgherd.plan.deletion.looks import plan_end_of_look
+from pgherd.plan.deletion.temporary_clone import plan_end_of_look
 from pgherd.plan.leadership.cluster_role import plan_cluster_role
-from pgherd.plan.leadership.former_primaries import plan_former_primaries
-from pgherd.plan.members.departure import plan_departure
-from pgherd.plan.members.first_start import plan_bootstrap
+from pgherd.plan.leadership.stale_primaries import plan_former_primaries
+from pgherd.plan.members.bootstrap import plan_bootstrap
+from pgherd.plan.members.discovery import plan_place
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts, plan_rolling_update
-from pgherd.plan.members.place import plan_place
+from pgherd.plan.members.node_drain import plan_departure
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
 from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.operations.operations import plan_operations
-from pgherd.plan.operations.upgrade import plan_version
+from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Step
-from pgherd.plan.takeover.adoption import plan_marks, plan_takeover
+from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.provider import plan_provider_volumes
 

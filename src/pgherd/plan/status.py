@@ -22,12 +22,11 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
-from pgherd.plan.causes import cause, causes_of_all, state
-from pgherd.plan.condition import DerivedCondition
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.leadership.former_primaries import former_primaries
-from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.room import room_conditions, why_read_only
+from pgherd.plan.diagnosis import cause, causes_of_all, state
+from pgherd.plan.leadership.stale_primaries import former_primaries
+from pgherd.plan.plan import DerivedCondition, Plan
+from pgherd.plan.volumes.disk_space import room_conditions, why_read_only
 
 Status = dict[str, Any]
 

@@ -23,8 +23,8 @@ from pgherd.plan.children.pooler_annotations import with_present_annotations
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods
 from pgherd.plan.plan import Blocked
+from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Step, Wait
-from pgherd.plan.turns import held_back
 
 LOOK_AGAIN = 10.0
 

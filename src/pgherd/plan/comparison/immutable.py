@@ -9,7 +9,7 @@ import msgspec
 
 from pgherd.api.quantity import parse
 from pgherd.facts.workloads import StatefulSet
-from pgherd.plan.comparison.former_template import unordered
+from pgherd.plan.comparison.zalando_template import unordered
 from pgherd.plan.steps import Manifest
 
 

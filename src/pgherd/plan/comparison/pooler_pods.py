@@ -11,7 +11,7 @@ from typing import Any
 
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
-from pgherd.plan.comparison.former_template import Fields, amounts, roll_reasons
+from pgherd.plan.comparison.zalando_template import Fields, amounts, roll_reasons
 from pgherd.plan.steps import Manifest
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from pgherd.plan.comparison.former_template import amounts, without_dcs
+from pgherd.plan.comparison.zalando_template import amounts, without_dcs
 
 Fields = Mapping[str, Any]
 

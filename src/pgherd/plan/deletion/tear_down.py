@@ -41,9 +41,8 @@ from pgherd.facts.belonging import CLUSTER, claimed_by
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.view import View
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.plan import Blocked, Plan, Section
-from pgherd.plan.steps import Delete, PatchObject, Step, Wait
+from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.last_leader import before_deletion
 
 FINALIZER = "postgres-operator.acid.zalan.do"

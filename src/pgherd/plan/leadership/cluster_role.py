@@ -25,9 +25,8 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.leadership.candidates import maximum_lag
-from pgherd.plan.leadership.steps import ChangeClusterRole
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Step, Wait
+from pgherd.plan.steps import ChangeClusterRole, Step, Wait
 
 LOOK_AGAIN = 5.0
 

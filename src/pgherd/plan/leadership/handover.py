@@ -14,7 +14,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.plan.leadership.candidates import NoCandidate, choose_candidate
-from pgherd.plan.leadership.steps import Switchover
+from pgherd.plan.steps import Switchover
 
 
 def hand_over(

@@ -27,16 +27,15 @@ from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
 from pgherd.plan.leadership.cluster_role import plan_cluster_role, role_change
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.leadership.steps import ChangeClusterRole
-from pgherd.plan.members.departure import leaves_now
+from pgherd.plan.members.node_drain import leaves_now
 from pgherd.plan.members.restart_order import only_decreases, restart_order, take_smaller_values_at
-from pgherd.plan.members.rolling import plan_rolling, reasons
+from pgherd.plan.members.rolling_update import plan_rolling, reasons
 from pgherd.plan.members.scaling import live_replicas, plan_scale
 from pgherd.plan.members.statefulset import keeps_template
 from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step, Wait
-from pgherd.plan.turns import held_back
+from pgherd.plan.rollout_slots import held_back
+from pgherd.plan.steps import ChangeClusterRole, PatchDynamicConfiguration, RestartMember, Step, Wait
 
 DEFAULT_LOOP_WAIT = 10.0
 LOOK_AGAIN = 10.0

@@ -20,12 +20,11 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
-from pgherd.plan.leadership.steps import Switchover
-from pgherd.plan.members.departure import leaves_now
 from pgherd.plan.members.hibernation import wakes_alone
+from pgherd.plan.members.node_drain import leaves_now
 from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Step, Wait
+from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
 
 LOOK_AGAIN = 10.0

@@ -16,14 +16,14 @@ from pgherd.plan.apply import difference, is_foreign, taken_over_reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.members.former_statefulset import statefulset_differences
 from pgherd.plan.members.hibernation import plan_mark
 from pgherd.plan.members.scaling import plan_scale
+from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
+from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
-from pgherd.plan.turns import after_others
-from pgherd.plan.volumes.forgotten_state import plan_forgotten_state
 from pgherd.plan.volumes.last_leader import why_not_start
+from pgherd.plan.volumes.stale_state import plan_forgotten_state
 
 LOOK_AGAIN = 5.0
 LOOK_FOR_OBJECT = 10.0

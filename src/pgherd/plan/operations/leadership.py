@@ -15,10 +15,9 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import Failover
-from pgherd.plan.steps import Step
+from pgherd.plan.steps import PatchDynamicConfiguration, Step, Switchover
 
 HAND_OVER = "hand over"
 DECIDED_WITHIN = timedelta(seconds=120)
@@ -105,3 +104,28 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
     if cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > DECIDED_WITHIN:
         return failed(f"{leader.name} still leads" if leader else f"{candidate} has not taken the leadership")
     return running(f"{candidate} takes the leadership", None, *filter(None, (again,)))
+
+
+def pause(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """From now on nobody takes over when the primary fails."""
+    return _set(cluster, operation, paused=True)
+
+
+def resume(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Patroni decides again."""
+    return _set(cluster, operation, paused=False)
+
+
+def _set(cluster: Cluster, operation: PostgresOperation, *, paused: bool) -> Progress:
+    patroni = cluster.observed.patroni
+    if isinstance(patroni, Unknown):
+        return pending(f"Patroni cannot be asked: {patroni}")
+    if patroni.paused == paused:
+        return succeeded("Patroni is paused: nobody takes over by itself" if paused else "Patroni decides again")
+    step = PatchDynamicConfiguration(
+        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        cluster=cluster.observed.key.name,
+        patch={"pause": paused or None},
+        addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),
+    )
+    return running("Patroni takes it over in its next loop", None, step)

@@ -21,7 +21,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.operations.former_data import kept_already
+from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.steps import Delete, RecreatePod, Step
 

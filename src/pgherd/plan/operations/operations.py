@@ -19,16 +19,15 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
-from pgherd.plan.operations.leadership import fail_over, switch_over
-from pgherd.plan.operations.maintenance_mode import pause, resume
+from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
 from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.progress import LOOK_AGAIN, Progress, failed, pending
 from pgherd.plan.operations.restore import restore
+from pgherd.plan.operations.rollback import confirm, revert
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.upgrade import upgrade
-from pgherd.plan.operations.way_back import confirm, revert
 from pgherd.plan.steps import Delete, Impact, PatchObject, Step, Wait
 
 KEPT = 20

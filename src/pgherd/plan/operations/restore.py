@@ -12,13 +12,11 @@ from datetime import datetime
 
 from pgherd.api.operation import Phase
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.plan.causes import causes_of_all
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.diagnosis import causes_of_all
 from pgherd.plan.operations import restore_without_server
-from pgherd.plan.operations.former_data import kept_already
-from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.operations.take_over import exchange_data
-from pgherd.plan.operations.upgrade import (
+from pgherd.plan.operations.cutover import exchange_data
+from pgherd.plan.operations.pod_job import (
     ASKED_AGAIN_AFTER,
     age,
     asked_again,
@@ -29,6 +27,8 @@ from pgherd.plan.operations.upgrade import (
     said,
     start,
 )
+from pgherd.plan.operations.previous_data import kept_already
+from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 

@@ -13,10 +13,10 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import former_data, upgrade_report
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.pod_job import ASKED_AGAIN_AFTER, FIRST, HEARD_WITHIN, age, report_on, said, silence
 from pgherd.plan.operations.progress import Progress, failed, running, succeeded
+from pgherd.plan.operations.rollback import name_data
 from pgherd.plan.operations.steps import StartUpgrade
-from pgherd.plan.operations.upgrade import ASKED_AGAIN_AFTER, FIRST, HEARD_WITHIN, age, report_on, said, silence
-from pgherd.plan.operations.way_back import name_data
 
 FIND, PREPARE = "find the member with the last rows", "restore while no server runs"
 TAKE_OVER = "the restored data lead"

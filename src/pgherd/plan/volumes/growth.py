@@ -60,3 +60,22 @@ def _used(instance: Instance, size: int) -> int:
     if volume is None or not 0.85 * size <= volume.size / 1024 <= LARGER * size:
         return 0
     return volume.used
+
+
+ADJUSTED = "pgherd.io/volume"
+"""Annotation of a claim: what its volume was brought to through the provider's API, its size first."""
+
+
+def claim_sizes(cluster: Cluster) -> Mapping[str, int]:
+    """Claims of the cluster's data by name, in whole GiB, as the reference compares them (spec objects 12)."""
+    prefix = f"pgdata-{cluster.observed.key.name}-"
+    return {
+        name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(ADJUSTED, "")))
+        for name, claim in sorted(cluster.observed.claims.items())
+        if name.startswith(prefix) and claim.spec.storage
+    }
+
+
+def _adjusted(text: str) -> int:
+    size = text.partition(",")[0].removesuffix("Gi")
+    return int(size) if size.isdigit() else 0

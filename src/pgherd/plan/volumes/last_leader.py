@@ -21,8 +21,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.leadership.steps import Switchover
-from pgherd.plan.steps import PatchObject, Step, Wait
+from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
 LED = "pgherd.io/led"

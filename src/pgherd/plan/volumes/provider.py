@@ -18,8 +18,7 @@ from datetime import datetime, timedelta
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
-from pgherd.plan.volumes.growth import Size, wanted_size
-from pgherd.plan.volumes.sizes import ADJUSTED, claim_sizes
+from pgherd.plan.volumes.growth import ADJUSTED, Size, claim_sizes, wanted_size
 
 ASKED = "pgherd.io/volume-asked"
 """Annotation of a claim while AWS works on its volume: since when somebody has known that."""

@@ -9,7 +9,7 @@ from pgherd.inspection.look_ahead import look_ahead
 from pgherd.inspection.overview import find
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.plan.deletion.outlook import deletion_outlook
+from pgherd.plan.deletion.preview import deletion_outlook
 from pgherd.ui.visit import Page, Visit, go_to
 
 

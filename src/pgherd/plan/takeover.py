@@ -7,7 +7,7 @@ recreated it.
 
 All objects that are as wanted become ours in one step. Objects that differ are written by their own concerns, and the
 reason names the fields that differ; what counts as a difference is the reference's rule
-(:mod:`pgherd.plan.comparison.former_template`). Once an object bears our annotation, digests decide, as everywhere.
+(:mod:`pgherd.plan.comparison.zalando_template`). Once an object bears our annotation, digests decide, as everywhere.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ from pgherd.facts.observed import Observed
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.children.pooler_annotations import with_present_annotations
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.former_children import child_differences
 from pgherd.plan.comparison.template import template_of
+from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.databases.secrets import without_content
-from pgherd.plan.members.former_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
+from pgherd.plan.members.zalando_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
 from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
 
 

@@ -5,7 +5,7 @@ Invariant: only the leadership moves, to a member that has every acknowledged ro
 evicted, so a drain waits for this, and ends once the pod has become a replica's (spec lifecycle 8.4, 8.5). A single
 member has nobody to hand over to: its database is gone until its pod runs elsewhere. So it is moved only while a
 maintenance window is open, or a person says so (spec lifecycle W-35), as a rolling update of one
-(:mod:`pgherd.plan.members.rolling`).
+(:mod:`pgherd.plan.members.rolling_update`).
 
 This comes before everything else that clients notice, and asks for nothing but Patroni: neither a manifest that cannot
 be built nor an object that is refused keeps the primary on a node that goes.
@@ -21,10 +21,9 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.leadership.steps import Switchover
 from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Step, Wait
+from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.windows import has_windows, held_until_window, may_interrupt, until_window
 
 LOOK_AGAIN = 10.0

@@ -1,7 +1,7 @@
 """Children of another operator against ours, by kind: what counts as a difference (spec objects 5.5, 7, 8.3, 9.6,
 10, 13, 14.1; spec lifecycle 2.5).
 
-Like :mod:`pgherd.plan.comparison.former_template` used once, at the take-over. Foreign annotations do not count (spec
+Like :mod:`pgherd.plan.comparison.zalando_template` used once, at the take-over. Foreign annotations do not count (spec
 objects Q8), labels only where the reference looks at them. Reasons name fields, never values.
 """
 
@@ -17,7 +17,7 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
-from pgherd.plan.comparison.former_template import amounts, cleaned, container_differences, unordered
+from pgherd.plan.comparison.zalando_template import amounts, cleaned, container_differences, unordered
 from pgherd.plan.steps import Manifest
 
 

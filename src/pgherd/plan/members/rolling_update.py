@@ -29,14 +29,13 @@ from pgherd.plan.databases.passwords import changed_login
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.leadership.steps import Switchover
-from pgherd.plan.members.departure import moves_alone
-from pgherd.plan.members.first_start import corrected
+from pgherd.plan.members.bootstrap import corrected
+from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Apply, Delete, RecreatePod, Step, Wait
-from pgherd.plan.turns import held_back
+from pgherd.plan.rollout_slots import held_back
+from pgherd.plan.steps import Apply, Delete, RecreatePod, Step, Switchover, Wait
 
 LOOK_AGAIN = 10.0
 GO_ON = Wait(reason="the rolling update goes on when all members are well", seconds=LOOK_AGAIN)

@@ -5,7 +5,7 @@ back is one write: the store names the former identifier, the member that keeps 
 it. What was written since is lost, which the person has been told (``pgherd upgrade NAME --back``).
 
 Former data that follow the present ones lose nothing: there the former version takes over, as the new one did
-(:mod:`pgherd.plan.operations.take_over`).
+(:mod:`pgherd.plan.operations.cutover`).
 """
 
 from __future__ import annotations
@@ -15,11 +15,12 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import FormerData, former_data
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.former_data import forget
+from pgherd.plan.operations.cutover import exchange
+from pgherd.plan.operations.pod_job import report_on
+from pgherd.plan.operations.previous_data import forget
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import NameData
-from pgherd.plan.operations.take_over import exchange
-from pgherd.plan.operations.upgrade import FAILED_AT, report_on
+from pgherd.plan.operations.version import FAILED_AT
 from pgherd.plan.steps import PatchObject, Step
 
 RETURN = "the former data lead"

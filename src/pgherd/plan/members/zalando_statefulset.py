@@ -9,10 +9,10 @@ from pgherd.facts.view import fields
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.former_children import child_differences
-from pgherd.plan.comparison.former_template import roll_reasons
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import template_of
+from pgherd.plan.comparison.zalando_children import child_differences
+from pgherd.plan.comparison.zalando_template import roll_reasons
 
 
 def pod_reasons(cluster: Cluster, current: StatefulSet) -> tuple[str, ...]:

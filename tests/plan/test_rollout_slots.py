@@ -14,8 +14,8 @@ from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.turns import TURN, turns
 from pgherd.plan.planner import plan_cluster
+from pgherd.plan.rollout_slots import needs_turn
 from pgherd.plan.status import StatusFacts, derive_status
-from pgherd.plan.turns import needs_turn
 from plan.worlds import FORMER, LEADER, NOW, REPLICA, One, effects, make_cluster
 
 FIRST = "other clusters take over first what changed in the operator; pgherd now acid-d does not wait"

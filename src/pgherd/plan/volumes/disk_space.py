@@ -13,7 +13,7 @@ from pgherd.api.quantity import parse
 from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
-from pgherd.plan.condition import DerivedCondition
+from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.growth import FILLED, LARGER
 
 SHARED_FILLED = 95

@@ -1,0 +1,106 @@
+"""Starts and monitors the job that a pod runs for an upgrade or an in-place restore."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+
+from pgherd.facts.instances import Instance
+from pgherd.facts.members import PatroniCluster
+from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.upgrades import UpgradeReport, upgrade_report
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.cutover import is_logical
+from pgherd.plan.operations.steps import StartUpgrade
+from pgherd.plan.steps import PatchDynamicConfiguration, Step
+
+FIRST_CHECK, FIRST = "check before the former data go", "-first"
+CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
+LOOKING = "looking for what would be in the way"
+HEARD_WITHIN = timedelta(seconds=30)
+"""A member that has not heard of the operation by then is asked again."""
+ASKED_AGAIN_AFTER = timedelta(minutes=10)
+"""So is one that has said nothing new for so long, which harms nothing while it works."""
+
+
+def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> StartUpgrade:
+    """Without a version it is about a moment of the present one."""
+    arguments = operation.spec.arguments
+    return StartUpgrade(
+        reason=f"PostgresOperation {operation.metadata.name.removesuffix(FIRST)} asks for it",
+        namespace=cluster.observed.key.namespace,
+        member=leader.name,
+        uid=leader.uid,
+        target=arguments.get("to") or leader.server_version,
+        moment=arguments.get("at", ""),
+        members=len(cluster.observed.instances),
+        operation=operation.metadata.name,
+        only_check=only_checks(operation),
+        way_back=arguments.get("wayBack") != "false",
+        logical=is_logical(operation),
+    )
+
+
+def report_on(cluster: Cluster, operation: PostgresOperation) -> UpgradeReport | None:
+    reports = (upgrade_report(instance, operation.metadata.name) for instance in cluster.observed.instances)
+    return next(filter(None, reports), None)
+
+
+def said(report: UpgradeReport | None) -> str:
+    return report.message if report is not None else ""
+
+
+def asked_again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Iterator[Step]:
+    """The member is asked again when it does not know of the operation, or is silent for long."""
+    leader, report = cluster.observed.leader, report_on(cluster, operation)
+    patience = HEARD_WITHIN if report is None else ASKED_AGAIN_AFTER
+    if (
+        silence(cluster, begun, report) > patience
+        and leader is not None
+        and leader.is_healthy
+        and leader.name == begun.before.get("member")
+    ):
+        yield start(cluster, operation, leader)
+
+
+def silence(cluster: Cluster, begun: OperationStep, report: UpgradeReport | None) -> timedelta:
+    """Time since the member reported last, or since it was asked."""
+    said_at = datetime.fromisoformat(report.at) if report is not None and report.at else None
+    return cluster.now - said_at if said_at else age(cluster, begun)
+
+
+def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) -> bool:
+    """The pod that was upgrading does not run any more. Patroni waits for it in its pause, or another member leads,
+    because somebody ended that. ``first``: the step that names the pod."""
+    patroni, leader, begun = cluster.observed.patroni, cluster.observed.leader, operation.step(first)
+    member = begun.before.get("member") if begun is not None else ""
+    # Of a pod on a node that is not heard Kubernetes says for ever that it runs.
+    running = {instance.name for instance in cluster.observed.instances if instance.running and not instance.lost}
+    led_by_another = leader is not None and leader.is_healthy
+    return isinstance(patroni, PatroniCluster) and (patroni.paused or led_by_another) and member not in running
+
+
+def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
+    """That another member leads than the one that prepares the change, which cannot go on there; '' when it can."""
+    leader, member = cluster.observed.leader, begun.before.get("member", "")
+    if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= HEARD_WITHIN:
+        return ""
+    return f"{member} does not lead any more; nothing has changed"
+
+
+def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicConfiguration:
+    """The others have every committed row on the former data; one of them leads then."""
+    return PatchDynamicConfiguration(
+        reason=f"the member that worked for PostgresOperation {operation.metadata.name} is gone",
+        cluster=cluster.observed.key.name,
+        patch={"pause": None},
+        addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),
+    )
+
+
+def age(cluster: Cluster, step: OperationStep) -> timedelta:
+    return cluster.now - datetime.fromisoformat(step.start_time or cluster.now.isoformat())
+
+
+def only_checks(operation: PostgresOperation) -> bool:
+    return operation.spec.arguments.get("check") == "true"

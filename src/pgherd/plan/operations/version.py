@@ -1,0 +1,144 @@
+"""Creates an ``Upgrade`` operation when the manifest has a higher major version than the server."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+
+from pgherd.api.operation import GROUP, KIND, VERSION, Phase
+from pgherd.desired.version import may_upgrade, raised_version
+from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.upgrades import former_data
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.pod_job import (
+    only_checks,
+)
+from pgherd.plan.operations.previous_data import kept_already
+from pgherd.plan.operations.steps import CreateOperation
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import Manifest, PatchObject, Step
+from pgherd.plan.windows import held_until_window
+
+FAILED_AT, SUCCEEDED_AT = "last-major-upgrade-failure", "last-major-upgrade-success"
+"""Annotations of the resource (spec lifecycle 0.4)."""
+FAILED, SUCCEEDED = f"note {FAILED_AT}", f"note {SUCCEEDED_AT}"
+"""What the steps are called that write them."""
+FORMER_DATA_KEPT_FOR = timedelta(days=7)
+
+
+def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Keep an operation for a higher version, and say what the upgrade waits for."""
+    yield from _confirmation(cluster)
+    version, resource = raised_version(cluster.context), cluster.observed.resource
+    annotations = resource.metadata.annotations if resource is not None else {}
+    if version is None:
+        returns = any(one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ())
+        if FAILED_AT in annotations and cluster.context.server_version and not returns:
+            yield annotate(cluster, {FAILED_AT: None}, "nothing is to be upgraded any more")
+        return
+    present, target = version
+    subject = f"PostgreSQL {present} → {target}"
+    operations = cluster.observed.operations
+    unfinished = [operation for operation in operations or () if _is_for(operation, target)]
+    if unfinished:
+        if unfinished[0].status.phase != Phase.RUNNING:
+            yield _waiting(cluster, subject, unfinished[0].status.message)
+        return
+    if reason := _refusal(cluster, annotations.get(FAILED_AT, "")):
+        yield Blocked(subject, f"{reason}; the members keep {present}")
+        return
+    if operations is None:
+        yield Blocked(subject, _no_operations(cluster))
+        return
+    taken, number = {operation.metadata.name for operation in operations}, 1
+    while (name := f"{cluster.observed.key.name}-upgrade-{target}-{number}") in taken:
+        number += 1
+    manifest = _manifest(cluster, name, "Upgrade", {"from": present, "to": target})
+    yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
+
+
+def _no_operations(cluster: Cluster) -> str:
+    if reason := cluster.observed.unread.get(KIND):
+        cure = f"grant the operator the rules of its chart for {GROUP}"
+        return f"an upgrade is written down as a {KIND}, and the operator may not list these: {reason}. Cure: {cure}"
+    return f"an upgrade needs the kind {KIND}. Cure: pgherd crd | kubectl apply --server-side -f -"
+
+
+def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
+    """The time to think about the way back of an upgrade is over. That of a restore ends with a person's word only."""
+    resource, operations = cluster.observed.resource, cluster.observed.operations
+    upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
+    former = filter(None, map(former_data, cluster.observed.instances))
+    kept = any(data.version != cluster.context.server_version for data in former)
+    if not kept or not upgraded or operations is None:
+        return
+    # While an upgrade is under way, and for a moment after it, the annotation is that of the one before.
+    changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]
+    last = max([upgraded, *(one.status.completion_time or "" for one in changes)])
+    if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > FORMER_DATA_KEPT_FOR:
+        name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
+        if name not in {operation.metadata.name for operation in operations}:
+            reason = f"the upgrade was {FORMER_DATA_KEPT_FOR.days} days ago, and nobody returned"
+            yield CreateOperation(reason=reason, manifest=_manifest(cluster, name, "Confirm", {}))
+
+
+def _manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
+    key = cluster.observed.key
+    return {
+        "apiVersion": f"{GROUP}/{VERSION}",
+        "kind": KIND,
+        "metadata": {"name": name, "namespace": key.namespace},
+        "spec": {"cluster": key.name, "action": action, "arguments": arguments},
+    }
+
+
+def _waiting(cluster: Cluster, subject: str, message: str) -> Blocked:
+    """What a person has to do comes first: no window helps before that."""
+    if kept := kept_already(cluster, "upgrade", newer_only=True):
+        return Blocked(subject, kept)
+    return held_until_window(cluster, "upgrade", subject) or Blocked(subject, message or "it begins in the next pass")
+
+
+def _refusal(cluster: Cluster, failed_at: str) -> str:
+    """Why the operator does not begin an upgrade by itself; '' when it may."""
+    if not may_upgrade(cluster.context):
+        return "the option major_version_upgrade_mode is off, and the team is not in its allow list"
+    if cluster.context.is_standby:
+        return "a standby cluster cannot be upgraded; upgrade its source, and make it anew"
+    if failed_at:
+        return (
+            f"an upgrade failed or was taken back at {failed_at}{_last_message(cluster)}. Cure: remove the annotation "
+            f"{FAILED_AT} once it can succeed, or take spec.postgresql.version back"
+        )
+    return ""
+
+
+def _last_message(cluster: Cluster) -> str:
+    """What the last upgrade or return said, or where to find it: operations are deleted after a while."""
+    changes = [one.status for one in cluster.observed.operations or () if one.spec.action in ("Upgrade", "Revert")]
+    messages = {status.completion_time: status.message for status in changes if status.completion_time}
+    return (
+        f": {messages[max(messages)]}" if messages else f", see kubectl describe postgresql {cluster.observed.key.name}"
+    )
+
+
+def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) -> PatchObject:
+    key = cluster.observed.key
+    return PatchObject(
+        reason=reason,
+        kind="postgresql",
+        namespace=key.namespace,
+        name=key.name,
+        patch={"metadata": {"annotations": annotations}},
+        what=f"note {next(iter(annotations))}",
+    )
+
+
+def _is_for(operation: PostgresOperation, version: str) -> bool:
+    wanted = operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
+    return wanted and not only_checks(operation) and not operation.is_finished
+
+
+def _has_begun(operation: PostgresOperation) -> bool:
+    return not only_checks(operation) and operation.status.phase not in ("", Phase.PENDING)

@@ -1,1 +1,0 @@
-"""Taking over a cluster that the former operator made."""
