@@ -1,0 +1,58 @@
+# NetworkPolicies for a namespace that denies traffic by default. Before you apply them, check these values:
+#
+# * `pgherd` is the operator's namespace and the chart's name (`nameOverride`).
+# * `application: spilo` comes from the option `cluster_labels`. Add `cluster-name` to isolate clusters from each other.
+# * Clients need the label `database-client: "true"`. For clients in other namespaces, add a namespaceSelector.
+# * 443 and 6443 are the ports of the API server's Service and of the server itself. Network plugins check one or the other.
+#
+# `pgherd psql` and `pgherd switchover` go through the API server and need no rule.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: database-pods}
+spec:
+  podSelector: {matchLabels: {application: spilo}}
+  policyTypes: [Ingress, Egress]
+  ingress:
+  - from:
+    - podSelector: {matchLabels: {application: spilo}}
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: pgherd}}
+      podSelector: {matchLabels: {app.kubernetes.io/name: pgherd}}
+    ports: [{port: 5432, protocol: TCP}, {port: 8008, protocol: TCP}]
+  - from:
+    - podSelector: {matchLabels: {application: db-connection-pooler}}
+    - podSelector: {matchLabels: {database-client: "true"}}
+    ports: [{port: 5432, protocol: TCP}]
+  egress:
+  - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}, {port: 443, protocol: TCP}, {port: 6443, protocol: TCP}]
+  - to: [{podSelector: {matchLabels: {application: spilo}}}]
+    ports: [{port: 5432, protocol: TCP}, {port: 8008, protocol: TCP}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: poolers}
+spec:
+  podSelector: {matchLabels: {application: db-connection-pooler}}
+  policyTypes: [Ingress, Egress]
+  ingress:
+  - from: [{podSelector: {matchLabels: {database-client: "true"}}}]
+    ports: [{port: 5432, protocol: TCP}]
+  # The operator pauses the pooler during a switchover. Without this rule, clients lose their connections.
+  - from:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: pgherd}}
+      podSelector: {matchLabels: {app.kubernetes.io/name: pgherd}}
+    ports: [{port: 8008, protocol: TCP}]
+  egress:
+  - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+  - to: [{podSelector: {matchLabels: {application: spilo}}}]
+    ports: [{port: 5432, protocol: TCP}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: database-clients}
+spec:
+  podSelector: {matchLabels: {database-client: "true"}}
+  policyTypes: [Egress]
+  egress:
+  - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+  - to: [{podSelector: {matchLabels: {application: spilo}}}, {podSelector: {matchLabels: {application: db-connection-pooler}}}]
+    ports: [{port: 5432, protocol: TCP}]
