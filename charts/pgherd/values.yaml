@@ -1,7 +1,7 @@
-# Values of the chart. Every key is known to values.schema.json, so that a misspelt one is refused.
-# Of the reference's chart: `pgherd helm-values -f old-values.yaml` writes such a file from its values.
+# values.schema.json lists every key, so Helm rejects misspelled ones.
+# To convert values of the Zalando operator's chart, run `pgherd helm-values -f old-values.yaml`.
 
-# -- Image of the operator. An empty tag is the version of the chart.
+# -- The operator's image. The tag defaults to the chart's version.
 image:
   registry: docker.io
   repository: pgherd/operator
@@ -9,42 +9,41 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# -- Two replicas: one leads by a Lease, the other has all in its caches and takes over within seconds.
+# -- One replica holds the Lease. The other keeps its caches current and takes over within seconds.
 replicaCount: 2
 
-# Names as Helm charts usually make them: the release's name, with the chart's when it is not in there.
+# By default, objects are named after the release, plus the chart's name unless the release's name contains it.
 nameOverride: ""
 fullnameOverride: ""
 
-# -- Where the configuration below is written: an object OperatorConfiguration (OperatorConfigurationCRD), or a
-# ConfigMap, which cannot say lists of objects (sidecars, infrastructure_roles_secrets).
+# -- Where to store the configuration: OperatorConfigurationCRD or ConfigMap. A ConfigMap cannot hold lists of
+# objects (sidecars, infrastructure_roles_secrets).
 configTarget: OperatorConfigurationCRD
-# -- The name of such an object that is there already, in the release's namespace: the chart then writes none. Give its
-# content below as well (`pgherd config convert --to crd`): rights, port and network policy are made from it.
+# -- Name of an existing configuration in the release's namespace, to use instead of creating one. Also copy its
+# content below (`pgherd config convert --to crd`): the chart derives permissions, port and network policy from it.
 existingConfiguration: ""
 
-# -- The operator's settings, exactly as in an OperatorConfiguration (docs/reference). What is not here has its
-# default. Only these differ from the defaults of the code: they are for installations that begin with this chart.
+# -- Operator options, as in an OperatorConfiguration (docs/reference). Omitted options keep their built-in
+# defaults. null removes a value that the chart sets.
 configuration:
-  # Empty: the image docker.io/pgherd/postgres of this version.
+  # Defaults to docker.io/pgherd/postgres with the chart's version.
   docker_image: ""
-  # The operator brings the CRDs up to date at each start. Helm only makes them where they are missing.
+  # The operator updates the CRDs at each start. Helm only creates missing ones.
   enable_crd_registration: true
   kubernetes:
-    # "*": all namespaces, by a ClusterRole. Empty: that of the release. "a" or "a,b": those. In the latter cases the
-    # operator gets Roles in these namespaces and nothing else; they must exist.
+    # "*": all namespaces, with a ClusterRole. Empty: the release's namespace. "a,b": these namespaces, which must
+    # exist. Except with "*", the operator gets only Roles.
     watched_namespace: "*"
     # The database pods' ServiceAccount; their ClusterRole (or Role) has the same name. Do not change it while
     # clusters run.
     pod_service_account_name: postgres-pod
-    # Database, pooler and backup pods pass the restricted Pod Security Standard: no root, no capabilities. Clusters that
-    # were taken over from another operator keep what they have.
+    # Database, pooler and backup pods meet the restricted Pod Security Standard. Clusters adopted from another
+    # operator keep their security context.
     pod_security_restricted: true
   patroni:
-    # A primary goes on while it reaches all its members, although the API server is away.
+    # During an API server outage, the primary keeps running as long as it reaches all members.
     enable_patroni_failsafe_mode: true
-  # Said here because the two forms of the configuration have different defaults for it: no load balancer unless a
-  # manifest asks for one, no Teams API.
+  # These are set explicitly because a ConfigMap and an OperatorConfiguration have different defaults for them.
   load_balancer:
     enable_master_load_balancer: false
   teams_api:
@@ -52,28 +51,28 @@ configuration:
     enable_admin_role_for_users: false
     enable_postgres_team_crd: false
   logging_rest_api:
-    # Port of health, metrics and the operator's API.
+    # Port for probes, metrics and the operator's API.
     api_port: 8080
 
-# -- Only the resources `postgresql` with this in their annotation acid.zalan.do/controller are for this operator.
+# -- Manage only clusters whose annotation acid.zalan.do/controller has this ID.
 controllerID:
   create: false
   # Empty: the full name of the release.
   name: ""
 
-# -- Rights for the event streams of another operator (zalando.org/fabriceventstreams).
+# -- Grant access to event streams (zalando.org/fabriceventstreams).
 enableStreams: false
 
 rbac:
-  # -- false: the roles are made by somebody else. Without the database pods' role no cluster gets beyond Creating.
+  # -- Set false to create the roles yourself. Without the database pods' role, clusters stay in Creating.
   create: true
-  # -- true: ClusterRoles, although the operator looks after some namespaces only. For releases of the Zalando operator,
-  # whose database pods have their rights by a ClusterRole (docs/zalando/migrate.md).
+  # -- Use ClusterRoles even if only some namespaces are watched. Releases migrated from the Zalando operator need
+  # this, because their database pods are bound to a ClusterRole (docs/zalando/migrate.md).
   clusterWide: false
-  # -- Rights on clusters for people who have Kubernetes' roles admin, edit and view. Needs cluster-wide rights.
+  # -- Add clusters to Kubernetes' roles admin, edit and view. Needs cluster-wide permissions.
   createAggregateClusterRoles: false
-  # -- The right to run commands in database pods, the strongest that the operator has. Without it there are no major
-  # upgrades and no `pgherd backup`, and a superuser whose Secret was lost has to be mended by hand.
+  # -- Allow the operator to run commands in database pods. This is its strongest permission. Major upgrades,
+  # `pgherd backup` and the repair of a lost superuser password need it.
   exec: true
 serviceAccount:
   create: true
@@ -81,15 +80,15 @@ serviceAccount:
   name: ""
   annotations: {}
 
-# -- PriorityClass of the database pods, written into the configuration unless that names one. Stays when the release
-# is uninstalled, because pods that name a missing class cannot be made again.
+# -- PriorityClass for database pods, unless the configuration names one. Creating it needs cluster-wide permissions.
+# Uninstalling keeps it, because pods that name a missing class cannot be recreated.
 podPriorityClass:
   create: true
   # Empty: the full name of the release with -pod.
   name: ""
   value: 1000000
 
-# -- Further arguments of `pgherd run`, and environment variables, as in a container.
+# -- Additional arguments for `pgherd run`, and additional environment variables.
 extraArgs: []
 extraEnvs: []
 
@@ -107,7 +106,7 @@ securityContext:
   capabilities: {drop: [ALL]}
   readOnlyRootFilesystem: true
 
-# -- Probes of the operator; null leaves one out.
+# -- The operator's probes. null disables a probe.
 livenessProbe:
   httpGet: {path: /healthz, port: api}
   initialDelaySeconds: 10
@@ -130,43 +129,43 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# -- null: the replicas keep to different nodes where they can.
+# -- With null, the replicas prefer different nodes.
 topologySpreadConstraints: null
 
 webhook:
-  # -- The API server asks the operator before it stores a cluster: what `pgherd validate` calls a fault is refused at once,
-  # and so is a deletion that lacks its confirmation (docs/install.md). Needs rights in the whole cluster.
+  # -- Reject invalid manifests and unconfirmed deletions before they are stored (docs/install.md). Needs
+  # cluster-wide permissions.
   enabled: false
-  # Ignore: while no operator answers, everything is stored unchecked. Fail: then nothing is.
+  # If no operator answers, Ignore accepts requests unchecked, and Fail rejects them.
   failurePolicy: Ignore
-  # A Secret with tls.crt, tls.key and ca.crt that somebody else looks after, as cert-manager. Empty: the operator makes
-  # and renews its certificate.
+  # A Secret with tls.crt, tls.key and ca.crt, for example from cert-manager. If empty, the operator issues and
+  # renews its own certificate.
   certificateSecret: ""
 
-# -- The web console for people who sign in (docs/console.md). What somebody sees and may do there is what the API server
-# allows him; the console itself may only list clusters and pods.
+# -- The shared web console (docs/console.md). Users sign in and act with their own Kubernetes permissions. The
+# console's account can only list clusters and pods and read the operator's configuration.
 console:
   enabled: false
-  # -- By which browsers reach it, as https://pgherd.example.org. The issuer has to know this address with /signed-in.
+  # -- Public URL, such as https://pgherd.example.org. Register this URL plus /signed-in with the issuer.
   address: ""
-  # -- Nobody can change anything by it.
+  # -- Reject all changes.
   readOnly: false
   signIn:
-    # -- Of OpenID Connect: Keycloak, Dex, Entra ID, Okta, Google …
+    # -- URL of the OpenID Connect issuer: Keycloak, Dex, Entra ID, Okta, Google …
     issuer: ""
     clientID: ""
     # Name of a Secret with the key client-secret.
     clientSecret: ""
-    # With offline_access many issuers let people stay signed in without a detour over their page.
+    # Many issuers renew sessions only with the additional scope offline_access.
     scopes: [openid, email, profile]
-    # What people are called, where they are impersonated.
+    # The claim that holds the user name for impersonation.
     usernameClaim: email
-    # Name of a ConfigMap with ca.crt, for an issuer whose certificate nobody else trusts.
+    # Name of a ConfigMap with ca.crt, for an issuer with a private CA.
     authority: ""
-    # Ports at which the issuer may listen.
+    # The issuer's ports, for the network policy.
     ports: [443]
-  # -- Only for an API server that does not trust the issuer itself: whose rights the console may use for people whose id
-  # token has these groups (claim `groups`), or who are called like these users. Bind roles to these names.
+  # -- Groups (claim `groups`) and users that the console may impersonate. Needed only if the API server does not
+  # trust the issuer. Bind roles to these names.
   impersonate:
     groups: []
     users: []
@@ -175,38 +174,38 @@ console:
     port: 80
     nodePort: null
     annotations: {}
-  # The host is that of the address.
+  # The host comes from `address`.
   ingress:
     enabled: false
     ingressClassName: ""
     annotations: {}
     tls: []
-  # Further variables, as [{name: TEAMS, value: '["payments"]'}]: those of the Zalando operator's UI (docs/console.md).
+  # Variables of the Zalando UI (docs/zalando/http-api.md), such as [{name: TEAMS, value: '["payments"]'}].
   extraEnvs: []
-  # NetworkPolicyPeers that may reach it; empty: all, because people come through an ingress.
+  # NetworkPolicyPeers that may reach the console. Empty allows all.
   from: []
   podAnnotations: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 512Mi}
 
-# -- Name of a Secret whose key `token` opens the page /config/ of the operator's API to who is not in its pod. Empty:
-# to nobody else.
+# -- Name of a Secret whose key `token` grants access to /config/ in the operator's API. If empty, the full
+# configuration is readable only from inside the operator's pod.
 apiTokenSecret: ""
 
-# -- The Service of health, metrics and the operator's API.
+# -- The Service for probes, metrics and the operator's API.
 service:
   annotations: {}
 
 networkPolicy:
-  # -- In: only the API's port, from pods of the release's namespace and from `from`. Out: DNS, the API server, and
-  # PostgreSQL and Patroni of database pods.
+  # -- Ingress: the API port, from the release's namespace and from `from`. Egress: DNS, the API server,
+  # database pods and poolers.
   enabled: true
   # NetworkPolicyPeers that may use the operator's API too, for example Prometheus.
   from: []
-  # Ports at which an API server (or a Teams API) may listen.
+  # Ports of the API server and the Teams API.
   apiServerPorts: [443, 6443]
-  # Further rules for what the operator may reach.
+  # Additional egress rules.
   extraEgress: []
 
 # -- For the Prometheus operator; needs its CRDs.
@@ -218,9 +217,9 @@ serviceMonitor:
 # -- Alerts for the Prometheus operator (docs/monitoring.md); needs its CRDs. Without it: monitoring/alerts.yaml of this chart.
 prometheusRule:
   enabled: false
-  # By which your Prometheus finds rules, often {release: NAME}.
+  # Labels that your Prometheus selects rules by, often {release: NAME}.
   labels: {}
-  # Where the pages lie that alerts lead to, docs/runbooks. Empty: in the console, where it is enabled.
+  # Base URL of your copy of docs/runbooks. Defaults to the console, if it is enabled.
   runbooks: ""
 
 # -- Grafana dashboards, as ConfigMaps that its sidecar finds by their labels.

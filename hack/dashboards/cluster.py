@@ -1,13 +1,13 @@
-"""One cluster: does it serve, would it survive a failure now, and since when is something else than usual?"""
+"""Dashboard for one cluster: availability, backups, replication and load."""
 
 from __future__ import annotations
 
 from dashboards.panels import (
     BAD,
     DAY,
+    FREE_SPACE,
     GOOD,
     NO_AND_YES,
-    ROOM,
     WARNING,
     Json,
     dashboard,
@@ -25,11 +25,11 @@ PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
 CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
 FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}}"
-EXPORTER = "Needs postgres_exporter beside PostgreSQL (docs/monitoring.md)."
+EXPORTER = "Needs the postgres_exporter sidecar (docs/monitoring.md)."
 
 
 def own(name: str, more: str = "") -> str:
-    """A figure of the cluster, whichever operator told it."""
+    """Select a metric of the cluster, from any operator pod."""
     by = f" by ({more})" if more else ""
     return f"max{by} (pgherd_cluster_{name}{{{THIS}}})"
 
@@ -63,15 +63,15 @@ def cluster() -> Json:
         ],
         annotations=[
             mark(
-                "Another leader",
+                "Leader changed",
                 f"changes({own('timeline')}[2m:30s]) > 0",
-                "Another member leads. pgherd history $postgresql says why.",
+                "The leader changed. For the reason, run pgherd history $postgresql.",
                 "purple",
             ),
             mark(
                 "Manifest changed",
                 f"changes({own('generation')}[2m:30s]) > 0",
-                "pgherd history $postgresql says what changed.",
+                "For details, run pgherd history $postgresql.",
                 "blue",
             ),
         ],
@@ -80,13 +80,13 @@ def cluster() -> Json:
 
 def _now() -> list[Json]:
     return [
-        stat("Takes writes", condition("Ready"), 6, mappings=words(NO_AND_YES)),
+        stat("Writable", condition("Ready"), 6, mappings=words(NO_AND_YES)),
         stat(
             "Members ready",
             own("members_ready"),
             6,
             thresholds=steps((1, WARNING), (2, GOOD), below=BAD),
-            about="With one alone nobody takes over when it fails.",
+            about="Failover needs at least two ready members.",
         ),
         stat("Not archived for", since("recoverable_until"), 6, unit="s", thresholds=steps((900, BAD))),
         stat("Newest backup", since("base_backup"), 6, unit="s", thresholds=steps((1.5 * DAY, WARNING))),
@@ -100,23 +100,23 @@ def _reserves() -> list[Json]:
             since("restorable_since"),
             6,
             unit="s",
-            about="Every moment since then can be had back: pgherd restore $postgresql --at TIME.",
+            about="Length of the recovery window. To restore: pgherd restore $postgresql --at TIME.",
         ),
         stat(
             "Fullest volume, free",
             f"min({FREE} / kubelet_volume_stats_capacity_bytes{{{CLAIMS}}})",
             6,
             unit="percentunit",
-            thresholds=ROOM,
+            thresholds=FREE_SPACE,
         ),
         stat(
-            "Transaction ids used",
+            "Transaction IDs used",
             f"{own('transaction_id_age')} / 2^31",
             6,
             unit="percentunit",
             decimals=0,
             thresholds=steps((0.25, WARNING), (0.55, BAD)),
-            about="At the end PostgreSQL takes no writes.",
+            about="At 100%, PostgreSQL rejects writes.",
         ),
         stat(
             "Certificate expires in",
@@ -125,51 +125,52 @@ def _reserves() -> list[Json]:
             unit="s",
             thresholds=steps((7 * DAY, GOOD), below=BAD),
             noValue="self-signed",
-            about="Of the certificate that the manifest names. Those that pods sign themselves last ten years.",
+            about="Applies to the certificate in spec.tls. Self-signed certificates are valid for ten years.",
         ),
     ]
 
 
 def _conditions() -> Json:
-    """Bad news is red in each band, so Degraded and Paused are turned round."""
-    good = [(condition(kind), name) for kind, name in (("Ready", "takes writes"), ("Archiving", "archives"))]
+    """Invert Degraded and Paused, so that red means a problem in every band."""
+    good = [(condition(kind), name) for kind, name in (("Ready", "writable"), ("Archiving", "archiving"))]
     good += [
-        (condition(kind), name) for kind, name in (("BackedUp", "has backups"), ("ConfigurationValid", "manifest"))
+        (condition(kind), name)
+        for kind, name in (("BackedUp", "has backups"), ("ConfigurationValid", "valid manifest"))
     ]
-    bad = [(f"1 - {condition(kind)}", name) for kind, name in (("Degraded", "complete"), ("Paused", "fails over"))]
-    return states("What was well", [good[0], *bad, *good[1:]], NO_AND_YES)
+    bad = [(f"1 - {condition(kind)}", name) for kind, name in (("Degraded", "healthy"), ("Paused", "failover on"))]
+    return states("Conditions", [good[0], *bad, *good[1:]], NO_AND_YES)
 
 
 def _replication() -> list[Json]:
     return [
         graph(
-            "Written",
+            "WAL rate",
             [(f"clamp_min(deriv({own('wal_position_bytes')}[5m:30s]), 0)", "WAL")],
             unit="Bps",
-            about="By the primary, in bytes of WAL.",
+            about="WAL written by the primary.",
         ),
-        graph("Behind the primary", [(own("replica_lag_bytes", "member"), "{{member}}")], unit="bytes"),
+        graph("Replica lag", [(own("replica_lag_bytes", "member"), "{{member}}")], unit="bytes"),
     ]
 
 
 def _volumes() -> list[Json]:
     return [
         graph(
-            "Free on the volumes",
+            "Free disk space",
             [
                 (f"max by (persistentvolumeclaim) ({FREE})", "{{persistentvolumeclaim}}"),
                 (
                     f"clamp_min(min(predict_linear({FREE}[3h], 6 * 3600)), 0)",
-                    "the fullest in six hours, if it goes on like this",
+                    "fullest volume, predicted in six hours",
                 ),
             ],
             unit="bytes",
         ),
         graph(
-            "Without writes while something planned was done",
+            "Planned write pauses",
             [(f"sum by (cause) (increase(pgherd_cluster_write_pause_seconds_total{{{THIS}}}[10m]))", "{{cause}}")],
             unit="s",
-            about="Measured by writing. Failures are not in it: see the band above.",
+            about="Measured with test writes. For unplanned outages, see Conditions.",
         ),
     ]
 
@@ -202,7 +203,7 @@ def _sessions() -> list[Json]:
             about=EXPORTER,
         ),
         graph(
-            "Pods of the connection poolers",
+            "Ready pooler pods",
             [(own("pooler_pods_ready", "pooler"), "{{pooler}}")],
             8,
             decimals=0,

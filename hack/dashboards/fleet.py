@@ -1,21 +1,21 @@
-"""All clusters: which of them need somebody?"""
+"""Dashboard for all clusters, with those that need attention first."""
 
 from __future__ import annotations
 
 from dashboards.panels import (
     BAD,
     DAY,
+    FREE_SPACE,
     GOOD,
     NO_AND_YES,
-    ROOM,
     WARNING,
     Json,
     dashboard,
     graph,
     link,
-    look,
     stat,
     steps,
+    style,
     table,
     variable,
     words,
@@ -32,7 +32,7 @@ AWAKE = f"pgherd_cluster_members_wanted{{{ALL}}} > 0"
 
 
 def each(how: str, expr: str, more: str = "") -> str:
-    """One value for each cluster, whichever operator told it."""
+    """Aggregate to one value per cluster, across operator pods."""
     return f"{how} by (namespace, postgresql{more}) ({expr})"
 
 
@@ -45,34 +45,33 @@ def since(name: str) -> str:
 
 
 def number(expr: str) -> str:
-    """How many there are, also when there are none."""
+    """Count the series. The result is 0 instead of empty if there are none."""
     return f"count({expr}) or vector(0)"
 
 
 COLUMNS: dict[str, tuple[str, Json]] = {
-    "Takes writes": (
+    "Writable": (
         each("min", f"{condition('Ready')} and ignoring (condition) {AWAKE}"),
         {"mappings": words(NO_AND_YES), "custom.cellOptions": {"type": "color-text"}},
     ),
     "_status": (each("max", f"pgherd_cluster_status{{{ALL}}}", ", status"), {}),
     "Members": (each("max", f"pgherd_cluster_members_ready{{{ALL}}}"), {}),
-    "Wanted": (each("max", f"pgherd_cluster_members_wanted{{{ALL}}}"), {}),
+    "Desired": (each("max", f"pgherd_cluster_members_wanted{{{ALL}}}"), {}),
     "Lag": (each("max", f"pgherd_cluster_replica_lag_bytes{{{ALL}}}"), {"unit": "bytes"}),
     "Volume free": (
         f"{each('min', FREE_OF_CLUSTER)} and {each('max', f'pgherd_cluster_status{{{ALL}}}')}",
         {
             "unit": "percentunit",
-            "thresholds": ROOM,
+            "thresholds": FREE_SPACE,
             "custom.cellOptions": {"type": "color-text"},
         },
     ),
     "Not archived for": (since("recoverable_until"), {"unit": "s"}),
     "Newest backup": (since("base_backup"), {"unit": "s"}),
-    "Held back": (each("max", f"pgherd_cluster_steps_blocked{{{ALL}}}"), {}),
+    "Blocked steps": (each("max", f"pgherd_cluster_steps_blocked{{{ALL}}}"), {}),
 }
 ABOUT_CLUSTERS = """\
-Those that take no writes come first. Click on a name. Members are those that are ready; held back are steps of \
-the operator."""
+Clusters that do not accept writes come first. Members counts ready pods. Click a name for details."""
 STATES = {"Running": GOOD, "Creating": "blue", "Updating": "purple", "Invalid": WARNING} | dict.fromkeys(
     ("CreateFailed", "UpdateFailed", "SyncFailed"), BAD
 )
@@ -96,29 +95,29 @@ def _now() -> list[Json]:
     return [
         stat("Clusters", f"count({each('max', f'pgherd_cluster_status{{{ALL}}}')})"),
         stat(
-            "Take no writes",
+            "Not writable",
             number(each("min", f"{condition('Ready')} == 0 and ignoring (condition) {AWAKE}")),
             thresholds=steps((1, BAD)),
-            about="Clusters that sleep are not counted; those that are being made are.",
+            about="Includes clusters that are being created. Excludes hibernated clusters.",
         ),
         stat(
-            "Without a spare",
+            "No ready replica",
             number(each("max", WITHOUT_SPARE)),
             thresholds=steps((1, WARNING)),
-            about="They should have a replica that takes over, and have none.",
+            about="Clusters that should have a replica but cannot fail over now.",
         ),
-        stat("Archive stands", number(f"{since('recoverable_until')} > 900"), thresholds=steps((1, BAD))),
+        stat("Archiving stalled", number(f"{since('recoverable_until')} > 900"), thresholds=steps((1, BAD))),
         stat("Oldest backup", f"max({since('base_backup')})", unit="s", thresholds=steps((1.5 * DAY, WARNING))),
-        stat("Fullest volume, free", f"min({FREE})", unit="percentunit", thresholds=ROOM),
+        stat("Fullest volume, free", f"min({FREE})", unit="percentunit", thresholds=FREE_SPACE),
     ]
 
 
 def _clusters() -> Json:
-    found = table("Clusters", COLUMNS, "Takes writes", about=ABOUT_CLUSTERS)
+    found = table("Clusters", COLUMNS, "Writable", about=ABOUT_CLUSTERS)
     address = "/d/pgherd-cluster?var-datasource=${datasource}&var-namespace=${__data.fields.namespace}"
     page = f"{address}&var-postgresql=${{__value.raw}}&${{__url_time_range}}"
-    found["fieldConfig"]["overrides"].append(look("Status", {"custom.width": 120}))
-    found["fieldConfig"]["overrides"].append(link("Cluster", "Look at this cluster", page))
+    found["fieldConfig"]["overrides"].append(style("Status", {"custom.width": 120}))
+    found["fieldConfig"]["overrides"].append(link("Cluster", "Open this cluster", page))
     return found
 
 
@@ -136,13 +135,13 @@ def _load() -> list[Json]:
     written = [(f"topk(10, {each('max', WRITTEN)})", "{{namespace}}/{{postgresql}}")]
     return [
         graph("Fullest volumes, free", volumes, unit="percentunit", max=1),
-        graph("Most written", written, unit="Bps"),
+        graph("Highest WAL rates", written, unit="Bps"),
     ]
 
 
 def _alerts() -> Json:
     found = table(
-        "Needs somebody",
+        "Firing alerts",
         {
             "_firing": (
                 f"max by (severity, alertname, namespace, postgresql, member, persistentvolumeclaim) ({ALERTS})",
@@ -150,11 +149,11 @@ def _alerts() -> Json:
             )
         },
         "Severity",
-        about="Alerts that fire now, if the rules of the chart are loaded. Click on a name to read what to do.",
+        about="Needs the chart's alert rules. Click an alert to open its runbook.",
     )
-    found["fieldConfig"]["defaults"]["noValue"] = "Nothing fires"
-    # Else these words would be in each cell of a row without that label, too.
+    found["fieldConfig"]["defaults"]["noValue"] = "No alerts"
+    # Without this override, that text would also fill every cell whose label is missing.
     empty = {"matcher": {"id": "byType", "options": "string"}, "properties": [{"id": "noValue", "value": ""}]}
     found["fieldConfig"]["overrides"].append(empty)
-    found["fieldConfig"]["overrides"].append(link("Alert", "What to do", f"{RUNBOOKS}/${{__value.raw}}.md"))
+    found["fieldConfig"]["overrides"].append(link("Alert", "Runbook", f"{RUNBOOKS}/${{__value.raw}}.md"))
     return found

@@ -1,4 +1,4 @@
-"""The operator itself: does it work, and is it quick enough?"""
+"""Dashboard for the operator: leadership, queue, errors and resource use."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ def _now() -> list[Json]:
     quiet = f"max(pgherd_cache_silent_seconds{{{OWN}}})"
     return [
         stat(
-            "Leads",
+            "Leaders",
             f"sum(pgherd_leader{{{OWN}}}) or vector(0)",
             thresholds=steps((1, GOOD), (2, WARNING), below=BAD),
-            about="One of the pods works, the others wait. With several operators: as many as there are.",
+            about="Each installation should have exactly one leader.",
         ),
         stat(
             "Configuration",
             f"max(pgherd_configuration_refused{{{OWN}}})",
-            mappings=words({"0": ("valid", GOOD), "1": ("refused", BAD)}),
-            about="While it is refused, the last good one counts, and the log says what is wrong.",
+            mappings=words({"0": ("valid", GOOD), "1": ("rejected", BAD)}),
+            about="If it is rejected, the last valid configuration applies. The log has the errors.",
         ),
         stat("Clusters", f"sum(pgherd_clusters{{{OWN}}})"),
         stat(
-            "Longest in the queue",
+            "Longest queue wait",
             f"max(pgherd_queue_oldest_waiting_seconds{{{OWN}}})",
             unit="s",
             thresholds=steps((60, WARNING), (300, BAD)),
@@ -46,7 +46,7 @@ def _now() -> list[Json]:
             quiet,
             unit="s",
             thresholds=steps((120, WARNING), (300, BAD)),
-            about="The API server gives a sign of life each minute.",
+            about="Watches normally receive an event or a bookmark every minute.",
         ),
         _version(),
     ]
@@ -64,26 +64,26 @@ def _work() -> list[Json]:
     bucket = f"sum by (le) (rate(pgherd_pass_duration_seconds_bucket{{{OWN}}}[5m]))"
     return [
         graph(
-            "Looks at clusters",
+            "Reconciliations",
             [(f"sum by (outcome) (rate(pgherd_passes_total{{{OWN}}}[5m])) > 0", "{{outcome}}")],
             8,
             unit="ops",
             stacked=True,
             colors={"unchanged": GOOD, "changed": "blue", "failed": WARNING, "unexpected": BAD},
-            about="failed: tried again. unexpected: a bug, with its traceback in the log.",
+            about="failed: will be retried. unexpected: a bug, with its traceback in the log.",
         ),
         graph(
-            "How long a look takes",
-            [(f"histogram_quantile({part}, {bucket})", name) for part, name in ((0.5, "half"), (0.99, "99 of 100"))],
+            "Reconciliation time",
+            [(f"histogram_quantile({part}, {bucket})", name) for part, name in ((0.5, "median"), (0.99, "p99"))],
             8,
             unit="s",
-            about="At most.",
+            about="Estimated from histogram buckets.",
         ),
         graph(
             "Queue",
             [
-                (f"sum(pgherd_queue_depth{{{OWN}}})", "wait for a worker"),
-                (f"sum(pgherd_queue_busy{{{OWN}}})", "are worked on"),
+                (f"sum(pgherd_queue_depth{{{OWN}}})", "waiting"),
+                (f"sum(pgherd_queue_busy{{{OWN}}})", "in progress"),
             ],
             8,
             decimals=0,
@@ -96,35 +96,35 @@ def _steps() -> list[Json]:
         graph(
             f"Steps that {outcome}",
             [(f'sum by (step) (increase(pgherd_steps_total{{outcome="{label}", {OWN}}}[5m])) > 0', "{{step}}")],
-            about="In five minutes.",
+            about="Count per five minutes.",
             noValue="None",
         )
-        for label, outcome in (("done", "were done"), ("failed", "failed"))
+        for label, outcome in (("done", "succeeded"), ("failed", "failed"))
     ]
 
 
 def _surroundings() -> list[Json]:
     return [
         graph(
-            "Requests to the API server",
+            "API requests",
             [(f"sum by (method, code) (rate(pgherd_kubernetes_requests_total{{{OWN}}}[5m]))", "{{method}} {{code}}")],
             unit="reqps",
-            about="Code none: no answer.",
+            about="The code none means that there was no response.",
         ),
         graph(
-            "Silence of the API server",
+            "Time since the last watch event",
             [
-                (f"max(pgherd_cache_silent_seconds{{{OWN}}})", "the longest of all kinds"),
+                (f"max(pgherd_cache_silent_seconds{{{OWN}}})", "maximum"),
                 (f"max by (kind) (pgherd_cache_silent_seconds{{{OWN}}}) > 120", "{{kind}}"),
             ],
             unit="s",
-            about="A sign of life comes each minute. Kinds of objects are named from two minutes on.",
+            about="Up to a minute is normal. Kinds that are silent for over two minutes get their own line.",
         ),
     ]
 
 
 def _process() -> list[Json]:
-    # Only of jobs that are operators: every Prometheus client has these series.
+    # Restrict to the operator's jobs, because every Prometheus client has these series.
     own = f"and on (instance, job) pgherd_leader{{{OWN}}}"
     return [
         graph("CPU cores", [(f"rate(process_cpu_seconds_total{{{OWN}}}[5m]) {own}", "{{instance}}")]),

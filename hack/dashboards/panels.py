@@ -1,7 +1,7 @@
 """Parts of Grafana dashboards, as the JSON that Grafana reads.
 
-A dashboard is a list of lines of panels. Each panel says its width, of 24, and its line has one height, so that nobody
-writes coordinates. All data come from the Prometheus that is chosen at the top of the page.
+A dashboard is a list of rows of panels. Each panel has a width out of 24 and each row has a height, so coordinates
+are computed. All data comes from the Prometheus data source selected at the top of the page.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ Json = dict[str, Any]
 SOURCE = {"type": "prometheus", "uid": "${datasource}"}
 GOOD, WARNING, BAD = "green", "orange", "red"
 NEUTRAL = "text"
-"""As other words on the page."""
+"""The page's normal text colour."""
 DAY = 86400
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 LABELS = {
@@ -25,18 +25,18 @@ LABELS = {
     "member": "Member",
     "persistentvolumeclaim": "Volume",
 }
-"""How columns of labels are headed, in their order; values follow."""
+"""Headings of label columns, in display order. Value columns follow them."""
 NO_AND_YES = {"0": ("no", BAD), "1": ("yes", GOOD)}
 
 
 def steps(*levels: tuple[float, str], below: str = GOOD) -> Json:
-    """Colours from levels on: ``steps((1, BAD))`` is green for 0 and red for more."""
+    """Build colour thresholds: ``steps((1, BAD))`` is green below 1 and red from 1."""
     found = [{"color": below, "value": None}, *({"color": color, "value": level} for level, color in levels)]
     return {"mode": "absolute", "steps": found}
 
 
-ROOM = steps((0.05, WARNING), (0.25, GOOD), below=BAD)
-"""For the part of a volume that is free."""
+FREE_SPACE = steps((0.05, WARNING), (0.25, GOOD), below=BAD)
+"""Thresholds for the free fraction of a volume."""
 
 
 def words(values: Mapping[str, tuple[str, str]]) -> list[Json]:
@@ -48,7 +48,7 @@ def words(values: Mapping[str, tuple[str, str]]) -> list[Json]:
 
 
 def stat(title: str, expr: str, width: int = 4, *, about: str = "", **field: Any) -> Json:
-    """One number of now. ``field``: ``unit``, ``decimals``, ``thresholds``, ``mappings``, ``noValue``.
+    """Show one current value. ``field`` takes ``unit``, ``decimals``, ``thresholds``, ``mappings``, ``noValue``.
 
     Without thresholds Grafana would paint everything from 80 on red.
     """
@@ -75,7 +75,7 @@ def graph(title: str, lines: Sequence[tuple[str, str]], width: int = 12, *, abou
     colors = field.pop("colors", {})
     fields = _fields({"min": 0, **field, "custom": custom})
     fields["overrides"] = [
-        look(name, {"color": {"mode": "fixed", "fixedColor": color}}) for name, color in colors.items()
+        style(name, {"color": {"mode": "fixed", "fixedColor": color}}) for name, color in colors.items()
     ]
     return _panel("timeseries", title, width, about, _targets(lines)) | {"options": options, "fieldConfig": fields}
 
@@ -83,7 +83,7 @@ def graph(title: str, lines: Sequence[tuple[str, str]], width: int = 12, *, abou
 def states(
     title: str, lines: Sequence[tuple[str, str]], values: Mapping[str, tuple[str, str]], width: int = 24
 ) -> Json:
-    """A band for each line, coloured by what was true when."""
+    """Show a state timeline with one coloured band per expression."""
     options = {
         "mergeValues": True,
         "showValue": "never",
@@ -109,7 +109,7 @@ def table(title: str, columns: Mapping[str, tuple[str, Json]], sort: str, *, abo
     order = {name: place for place, name in enumerate([*LABELS, *names])}
     shown = {value: name for value, name in names.items() if value not in hidden} | LABELS
     overrides = [
-        look(name, {"custom.width": _width(name), "custom.filterable": False, **more})
+        style(name, {"custom.width": _width(name), "custom.filterable": False, **more})
         for name, (_, more) in columns.items()
         if not name.startswith("_")
     ]
@@ -124,13 +124,13 @@ def table(title: str, columns: Mapping[str, tuple[str, Json]], sort: str, *, abo
 
 
 def _width(heading: str) -> int:
-    """Pixels for a column of numbers, so that names have the rest. By itself Grafana gives 150 to each."""
+    """Return a numeric column's width in pixels. Grafana's default of 150 leaves too little for names."""
     return max(80, 30 + 8 * len(heading))
 
 
 def link(column: str, title: str, url: str) -> Json:
-    """Makes the words of a table's column lead somewhere: for its ``overrides``."""
-    return look(column, {"links": [{"title": title, "url": url, "targetBlank": False}]})
+    """Return an override that turns a column's cells into links."""
+    return style(column, {"links": [{"title": title, "url": url, "targetBlank": False}]})
 
 
 def dashboard(name: str, title: str, lines: Sequence[tuple[int, Sequence[Json]]], **more: Any) -> Json:
@@ -214,8 +214,8 @@ def _fields(defaults: Json) -> Json:
     return {"defaults": defaults, "overrides": []}
 
 
-def look(name: str, values: Json) -> Json:
-    """How a column or a line with this name looks: for ``overrides``."""
+def style(name: str, values: Json) -> Json:
+    """Return an override that styles the named column or series."""
     return {
         "matcher": {"id": "byName", "options": name},
         "properties": [{"id": key, "value": value} for key, value in values.items()],

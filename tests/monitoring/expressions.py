@@ -1,4 +1,4 @@
-"""What alerts and dashboards ask Prometheus for: names of series, with the labels that must be on them."""
+"""Series and labels that the alerts and dashboards query."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The alerts, as promtool runs them: each fires for its sick series with a sentence for people, and for no healthy one.
+"""Alert rules under promtool: each fires with the expected summary for its problem, and never for a healthy cluster.
 
 In promtool's notation there is a value each minute from 1970 on: ``0x60`` stays for an hour, ``0+1x60`` grows.
 """
@@ -38,8 +38,8 @@ def condition(kind: str, operator: str = OPERATOR) -> str:
     return own("condition", f'condition="{kind}"', operator)
 
 
-NOBODY_WORKS = "The PostgreSQL operator does not work; databases go on, but nobody looks after them"
-STUCK = "shop/acid-a has not been as its manifest wants it for half an hour"
+OPERATOR_DOWN = "The PostgreSQL operator is not working; databases keep running, but changes are not applied"
+STUCK = "shop/acid-a has not matched its manifest for 30 minutes"
 WAITING = f"pgherd_queue_oldest_waiting_seconds{{{OPERATOR}}}"
 REFUSED = f"pgherd_configuration_refused{{{OPERATOR}}}"
 PASSES = f'pgherd_passes_total{{outcome="unchanged",{OPERATOR}}}'
@@ -76,7 +76,7 @@ HEALTHY: Series = {
 
 
 @dataclass(frozen=True)
-class Sick:
+class Firing:
     """Series that differ from :data:`HEALTHY`, and what is said of them after some ``minutes``, and not a minute after
     the beginning. ``labels``: those of the alert beside the cluster's."""
 
@@ -90,9 +90,11 @@ class Sick:
 OF_CLUSTER = {"namespace": "shop", "postgresql": "acid-a", "job": "pgherd"}
 OF_CLAIM = {"namespace": "shop", "persistentvolumeclaim": "pgdata-acid-a-0"}
 POOLER = {"pooler": "acid-a-pooler"}
-SICK = {
-    "no primary": Sick("PostgresTakesNoWrites", {condition("Ready"): "0x600"}, 3, "shop/acid-a takes no writes"),
-    "no primary, and another operator takes over": Sick(
+FIRING = {
+    "no primary": Firing(
+        "PostgresTakesNoWrites", {condition("Ready"): "0x600"}, 3, "shop/acid-a does not accept writes"
+    ),
+    "no primary, and another operator takes over": Firing(
         "PostgresTakesNoWrites",
         {
             LEADER: "1x2 0x600",
@@ -103,125 +105,125 @@ SICK = {
             own("members_wanted", operator=OTHER): "_x3 2x600",
         },
         3,
-        "shop/acid-a takes no writes",
+        "shop/acid-a does not accept writes",
     ),
-    "no pooler": Sick(
+    "no pooler": Firing(
         "PostgresTakesNoWrites",
         {own("pooler_pods_ready", 'pooler="acid-a-pooler"'): "0x600"},
         3,
-        "Nobody gets through the connection pooler acid-a-pooler in shop",
+        "No pod is ready for the connection pooler acid-a-pooler in shop",
         POOLER,
     ),
-    "no archive": Sick(
+    "no archive": Firing(
         "PostgresArchiveStands",
         {own("recoverable_until_timestamp_seconds"): "0x600", condition("Archiving"): "0x600"},
         25,
-        "What shop/acid-a has written in the last 25m 0s is in no archive, and its volume fills up with it",
+        "shop/acid-a has archived no WAL for 25m 0s; WAL is filling its volume",
     ),
-    "a volume that fills up": Sick(
+    "a volume that fills up": Firing(
         "PostgresVolumeFillsUp",
         {FREE: "60000000000-150000000x600"},
         300,
-        "Only 15% of the volume pgdata-acid-a-0 in shop is free; PostgreSQL stops when it is full",
+        "Only 15% of the volume pgdata-acid-a-0 in shop is free; writes stop when it is full",
         OF_CLAIM,
     ),
-    "a full volume": Sick(
+    "a full volume": Firing(
         "PostgresVolumeFillsUp",
         {FREE: "4000000000x600"},
         20,
-        "Only 4% of the volume pgdata-acid-a-0 in shop is free; PostgreSQL stops when it is full",
+        "Only 4% of the volume pgdata-acid-a-0 in shop is free; writes stop when it is full",
         OF_CLAIM,
     ),
-    "transaction ids": Sick(
+    "transaction ids": Firing(
         "PostgresTransactionIdsRunOut",
         {own("transaction_id_age"): "1300000000x600"},
         6,
-        "shop/acid-a has used 1.3G of 2.1G transaction ids; at the end it takes no writes",
+        "shop/acid-a has used 1.3G of 2.1G transaction IDs; writes stop at the limit",
     ),
-    "no operator": Sick("PgherdDoesNotWork", {LEADER: "_x600", STANDBY: "_x600"}, 6, NOBODY_WORKS),
-    "no leader": Sick("PgherdDoesNotWork", {LEADER: "0x600"}, 6, NOBODY_WORKS, {"job": "pgherd"}),
-    "two leaders": Sick("PgherdDoesNotWork", {STANDBY: "1x600"}, 6, NOBODY_WORKS, {"job": "pgherd"}),
-    "a queue that stands": Sick("PgherdDoesNotWork", {WAITING: "400x600"}, 6, NOBODY_WORKS, {"job": "pgherd"}),
-    "a refused configuration": Sick("PgherdDoesNotWork", {REFUSED: "1x600"}, 6, NOBODY_WORKS, {"job": "pgherd"}),
-    "no pass that succeeds": Sick("PgherdDoesNotWork", {PASSES: "50x600"}, 30, NOBODY_WORKS, {"job": "pgherd"}),
-    "a missing replica": Sick(
+    "no operator": Firing("PgherdDoesNotWork", {LEADER: "_x600", STANDBY: "_x600"}, 6, OPERATOR_DOWN),
+    "no leader": Firing("PgherdDoesNotWork", {LEADER: "0x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "two leaders": Firing("PgherdDoesNotWork", {STANDBY: "1x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a queue that stands": Firing("PgherdDoesNotWork", {WAITING: "400x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a refused configuration": Firing("PgherdDoesNotWork", {REFUSED: "1x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "no pass that succeeds": Firing("PgherdDoesNotWork", {PASSES: "50x600"}, 30, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a missing replica": Firing(
         "PostgresWithoutSpare",
         {own("members_ready"): "1x600", condition("Degraded"): "1x600"},
         40,
-        "If the primary of shop/acid-a fails now, nobody takes over",
+        "If the primary of shop/acid-a fails now, no replica can take over",
     ),
-    "a forgotten pause": Sick(
+    "a forgotten pause": Firing(
         "PostgresWithoutSpare",
         {condition("Paused"): "1x600"},
         16,
-        "If the primary of shop/acid-a fails now, nobody takes over: Patroni is paused",
+        "If the primary of shop/acid-a fails now, no replica can take over: Patroni is paused",
         {"condition": "Paused"},
     ),
-    "an old backup": Sick(
+    "an old backup": Firing(
         "PostgresBackupTooOld",
         {own("base_backup_timestamp_seconds"): f"{-40 * 3600}x600"},
         120,
         "The newest base backup of shop/acid-a is 1d 18h 0m 0s old",
     ),
-    "no backup": Sick(
+    "no backup": Firing(
         "PostgresBackupTooOld",
         {own("base_backup_timestamp_seconds"): "_x600", condition("BackedUp"): "0x600"},
         61,
         "The last base backup of shop/acid-a failed",
         {"condition": "BackedUp"},
     ),
-    "a backup that cannot be restored": Sick(
+    "a backup that cannot be restored": Firing(
         "PostgresBackupTooOld",
         {condition("BackupProved"): "0x600"},
         61,
         "The newest base backup of shop/acid-a could not be restored",
         {"condition": "BackupProved"},
     ),
-    "no dump": Sick(
+    "no dump": Firing(
         "PostgresBackupTooOld",
         {condition("Dumped"): "0x600"},
         61,
         "The last logical backup of shop/acid-a failed",
         {"condition": "Dumped"},
     ),
-    "a slow replica": Sick(
+    "a slow replica": Firing(
         "PostgresReplicaLags",
         {own("replica_lag_bytes", 'member="acid-a-1"'): "5368709120x600"},
         11,
-        "acid-a-1 in shop is 5GiB behind its primary; who reads there reads old data",
+        "acid-a-1 in shop is 5GiB behind its primary and returns old data",
         {"member": "acid-a-1"},
     ),
-    "a change that nobody carried out": Sick("PostgresChangeStuck", {own("generation"): "4x600"}, 31, STUCK),
-    "a step that is not done": Sick("PostgresChangeStuck", {own("steps_pending"): "1x600"}, 31, STUCK),
-    "a refused manifest": Sick("PostgresChangeStuck", {condition("ConfigurationValid"): "0x600"}, 31, STUCK),
-    "one of three replicas": Sick("PostgresChangeStuck", {condition("Degraded"): "1x600"}, 31, STUCK),
-    "a cluster that never comes up": Sick(
+    "an unprocessed change": Firing("PostgresChangeStuck", {own("generation"): "4x600"}, 31, STUCK),
+    "a step that is not done": Firing("PostgresChangeStuck", {own("steps_pending"): "1x600"}, 31, STUCK),
+    "a refused manifest": Firing("PostgresChangeStuck", {condition("ConfigurationValid"): "0x600"}, 31, STUCK),
+    "one of three replicas": Firing("PostgresChangeStuck", {condition("Degraded"): "1x600"}, 31, STUCK),
+    "a cluster that never comes up": Firing(
         "PostgresChangeStuck",
         {own("status", 'status="Running"'): "_x600", own("status", 'status="Creating"'): "1x600"},
         31,
         STUCK,
     ),
-    "connections": Sick(
+    "connections": Firing(
         "PostgresConnectionsRunOut",
         {f'pg_stat_activity_count{{state="idle",{POD}}}': "85x600"},
         6,
-        "95 connections to acid-a-0 in shop, more than nine tenths of what it takes; soon new ones are refused",
+        "95 connections to acid-a-0 in shop, more than 90% of max_connections",
         {"namespace": "shop", "pod": "acid-a-0"},
     ),
-    "a certificate that ends": Sick(
+    "a certificate that ends": Firing(
         "PostgresCertificateExpires",
         {own("certificate_expiry_timestamp_seconds"): f"{3 * 86400}x600"},
         120,
-        "The certificate of shop/acid-a expires in 2d 22h 0m 0s; clients that check it are refused from then on",
+        "The certificate of shop/acid-a expires in 2d 22h 0m 0s; clients that verify it cannot connect after expiry",
     ),
-    "a certificate that has ended": Sick(
+    "a certificate that has ended": Firing(
         "PostgresCertificateExpires",
         {own("certificate_expiry_timestamp_seconds"): "-60x600"},
         120,
-        "The certificate of shop/acid-a has expired; clients that check it are refused from then on",
+        "The certificate of shop/acid-a has expired; clients that verify it cannot connect after expiry",
     ),
 }
-WELL: Mapping[str, Series] = {
+QUIET: Mapping[str, Series] = {
     "a cluster": {},
     "one that sleeps": {
         condition("Ready"): "0x600",
@@ -249,8 +251,8 @@ WELL: Mapping[str, Series] = {
 
 
 def test_every_alert_is_for_people() -> None:
-    """A page that tells what to do, a severity, and a time in which things may mend themselves."""
-    assert {one.alert for one in SICK.values()} == set(alerts())
+    """Each alert has a runbook, a severity, and a delay that lets transient problems pass."""
+    assert {one.alert for one in FIRING.values()} == set(alerts())
     for name, alert in alerts().items():
         assert alert["for"], name
         assert alert["labels"]["severity"] in ("critical", "warning"), name
@@ -270,14 +272,14 @@ def test_runbooks_name_commands_that_exist() -> None:
 def test_alerts(tmp_path: Path) -> None:
     """One run of promtool for all cases."""
     promtool = prometheus("promtool")
-    tests = [*(_sick(name, case) for name, case in SICK.items()), *(_well(*one) for one in WELL.items())]
+    tests = [*(_firing(name, case) for name, case in FIRING.items()), *(_quiet(*one) for one in QUIET.items())]
     (tmp_path / "tests.yaml").write_text(yaml.safe_dump({"rule_files": [str(RULES)], "tests": tests}))
     for command in (["check", "rules", str(RULES)], ["test", "rules", str(tmp_path / "tests.yaml")]):
         done = subprocess.run([promtool, *command], capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-def _sick(name: str, case: Sick) -> dict[str, Any]:
+def _firing(name: str, case: Firing) -> dict[str, Any]:
     alert = alerts()[case.alert]
     about = case.labels if case.labels.keys() & {"job", "pod", "persistentvolumeclaim"} else OF_CLUSTER | case.labels
     labels = {} if name == "no operator" else dict(about)
@@ -290,7 +292,7 @@ def _sick(name: str, case: Sick) -> dict[str, Any]:
     return _test(name, case.series, [{"eval_time": "1m", "alertname": case.alert, "exp_alerts": []}, *checks])
 
 
-def _well(name: str, series: Series) -> dict[str, Any]:
+def _quiet(name: str, series: Series) -> dict[str, Any]:
     checks = [
         {"eval_time": f"{minute}m", "alertname": alert, "exp_alerts": []}
         for alert in alerts()

@@ -17,7 +17,7 @@ from fetched import prometheus
 from monitoring.expressions import dashboards, expressions
 
 OF_PROMETHEUS = {"step", "titleFormat", "textFormat"}
-"""What the data source reads of an annotation, which the types leave to it."""
+"""Annotation keys that the data source reads and Grafana's types do not declare."""
 
 
 def test_grafana_knows_every_key() -> None:

@@ -43,7 +43,7 @@ def test_each_cluster_has_one_row() -> None:
     answers["E"] = {"namespace": ["default"], "postgresql": ["acid-a"]}  # a single member has no lag
     made = table("Clusters", answers)
     assert made["tables"] == 1
-    assert made["columns"][:4] == ["Namespace", "Cluster", "Status", "Takes writes"]
+    assert made["columns"][:4] == ["Namespace", "Cluster", "Status", "Writable"]
     assert "Lag" in made["columns"]
     assert not [column for column in made["columns"] if column.startswith(("Value", "Time"))]
     assert [row[:3] for row in made["rows"]] == [["default", "acid-a", "Running"], ["shop", "acid-b", "Creating"]]
@@ -53,7 +53,7 @@ def test_each_cluster_has_one_row() -> None:
 
 def test_an_alert_names_what_it_is_about() -> None:
     labels = {"severity": ["critical"], "alertname": ["PostgresTakesNoWrites"], "namespace": ["shop"]}
-    made = table("Needs somebody", {"A": {**labels, "postgresql": ["acid-b"]}})
+    made = table("Firing alerts", {"A": {**labels, "postgresql": ["acid-b"]}})
     assert made["columns"] == ["Severity", "Alert", "Namespace", "Cluster"]
     assert made["rows"] == [["critical", "PostgresTakesNoWrites", "shop", "acid-b"]]
 
@@ -61,5 +61,5 @@ def test_an_alert_names_what_it_is_about() -> None:
 def test_an_alert_without_a_cluster_leaves_that_cell_empty() -> None:
     """And does not say there what the whole table says when it is empty."""
     labels = {"severity": ["critical"], "alertname": ["PgherdDoesNotWork"], "namespace": ["herd"]}
-    made = table("Needs somebody", {"A": {**labels, "postgresql": [""]}})
+    made = table("Firing alerts", {"A": {**labels, "postgresql": [""]}})
     assert made["texts"] == [["critical", "PgherdDoesNotWork", "herd", ""]]

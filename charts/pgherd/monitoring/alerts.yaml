@@ -1,14 +1,14 @@
-# Alerts for Prometheus: a rules file as it stands, and what the chart makes its PrometheusRule of.
+# Prometheus alerts. Use this file in rule_files, or let the chart create a PrometheusRule from it.
 #
-# severity: critical wakes somebody, warning can wait for the morning. Each alert has a page in docs/runbooks.
+# A critical alert should page. A warning can wait until morning. Each alert has a runbook in docs/runbooks.
 #
-# When another operator takes the lead, the series of clusters come from another pod: `without (instance, pod)` lets the
-# alert go on instead of ending and beginning anew.
+# When the operator's leader changes, cluster metrics come from another pod. `without (instance, pod)` keeps an alert
+# firing across that change.
 groups:
 - name: pgherd
   rules:
   - alert: PostgresTakesNoWrites
-    # Not for clusters that are asleep or being made.
+    # Excludes hibernated and new clusters.
     expr: |
       max without (instance, pod, condition) (
         pgherd_cluster_condition{condition="Ready"} == 0
@@ -22,9 +22,9 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: >-
-        {{ if $labels.pooler }}Nobody gets through the connection pooler {{ $labels.pooler }} in {{ $labels.namespace }}
-        {{- else }}{{ $labels.namespace }}/{{ $labels.postgresql }} takes no writes{{ end }}
-      description: "Look at: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+        {{ if $labels.pooler }}No pod is ready for the connection pooler {{ $labels.pooler }} in {{ $labels.namespace }}
+        {{- else }}{{ $labels.namespace }}/{{ $labels.postgresql }} does not accept writes{{ end }}
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresTakesNoWrites.md
 
   - alert: PostgresArchiveStands
@@ -33,13 +33,13 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: >-
-        What {{ $labels.namespace }}/{{ $labels.postgresql }} has written in the last {{ $value | humanizeDuration }} is in
-        no archive, and its volume fills up with it
-      description: "Look at: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+        {{ $labels.namespace }}/{{ $labels.postgresql }} has archived no WAL for {{ $value | humanizeDuration }}; WAL is
+        filling its volume
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresArchiveStands.md
 
   - alert: PostgresVolumeFillsUp
-    # From the kubelets. Either it is nearly full, or it will be within six hours if it goes on like the last three.
+    # Uses kubelet metrics. The volume is nearly full, or the trend of three hours fills it within six.
     expr: |
       kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pgdata-.+"} / kubelet_volume_stats_capacity_bytes < 0.05
       or (
@@ -51,25 +51,25 @@ groups:
     annotations:
       summary: >-
         Only {{ $value | humanizePercentage }} of the volume {{ $labels.persistentvolumeclaim }} in {{ $labels.namespace }}
-        is free; PostgreSQL stops when it is full
-      description: "Look at: kubectl get pvc -n {{ $labels.namespace }} {{ $labels.persistentvolumeclaim }}"
+        is free; writes stop when it is full
+      description: "Run: kubectl get pvc -n {{ $labels.namespace }} {{ $labels.persistentvolumeclaim }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresVolumeFillsUp.md
 
   - alert: PostgresTransactionIdsRunOut
-    # PostgreSQL takes no writes any more at about 2.1e9. Vacuum begins to hurry at 2e8, so it has long been failing.
+    # PostgreSQL rejects writes at about 2.1e9. Autovacuum is forced at 2e8, so it has been failing for a long time.
     expr: max without (instance, pod) (pgherd_cluster_transaction_id_age) > 1.2e9
     for: 5m
     labels: {severity: critical}
     annotations:
       summary: >-
-        {{ $labels.namespace }}/{{ $labels.postgresql }} has used {{ $value | humanize }} of 2.1G transaction ids; at the
-        end it takes no writes
-      description: "Look for what holds vacuum up: pgherd psql -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+        {{ $labels.namespace }}/{{ $labels.postgresql }} has used {{ $value | humanize }} of 2.1G transaction IDs; writes
+        stop at the limit
+      description: "Find what blocks vacuum: pgherd psql -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresTransactionIdsRunOut.md
 
   - alert: PgherdDoesNotWork
-    # No leader or two of them; clusters that wait for minutes; a refused configuration; or no pass that succeeds. One
-    # of several pods leads, so labels of pods and nodes must not tell them apart; `cluster` is that of a Kubernetes.
+    # No leader, two leaders, a stalled queue, an invalid configuration, or no successful pass. Pod and node labels
+    # are dropped because any replica can be the leader. `cluster` is the Kubernetes cluster.
     expr: |
       absent(pgherd_leader)
       or sum by (cluster, namespace, job) (pgherd_leader) != 1
@@ -82,8 +82,8 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: The PostgreSQL operator does not work; databases go on, but nobody looks after them
-      description: "Look at the pods of the operator, and at the log of the one that leads"
+      summary: The PostgreSQL operator is not working; databases keep running, but changes are not applied
+      description: "Check the operator's pods and the leader's log"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PgherdDoesNotWork.md
 
   - alert: PostgresWithoutSpare
@@ -96,9 +96,9 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: >-
-        If the primary of {{ $labels.namespace }}/{{ $labels.postgresql }} fails now, nobody takes over
+        If the primary of {{ $labels.namespace }}/{{ $labels.postgresql }} fails now, no replica can take over
         {{- if $labels.condition }}: Patroni is paused{{ end }}
-      description: "Look at: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresWithoutSpare.md
 
   - alert: PostgresBackupTooOld
@@ -113,7 +113,7 @@ groups:
         {{- else if eq $labels.condition "Dumped" }}The last logical backup of {{ $labels.namespace }}/{{ $labels.postgresql }} failed
         {{- else if $labels.condition }}The last base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} failed
         {{- else }}The newest base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} is {{ $value | humanizeDuration }} old{{ end }}
-      description: "Look at: pgherd backups -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      description: "Run: pgherd backups -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresBackupTooOld.md
 
   - alert: PostgresReplicaLags
@@ -122,14 +122,14 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: >-
-        {{ $labels.member }} in {{ $labels.namespace }} is {{ $value | humanize1024 }}B behind its primary; who reads there
-        reads old data
-      description: "Look at: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+        {{ $labels.member }} in {{ $labels.namespace }} is {{ $value | humanize1024 }}B behind its primary and returns
+        old data
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresReplicaLags.md
 
   - alert: PostgresChangeStuck
-    # What is wanted is not there: a new manifest that nobody has carried out, one that is refused, a step that fails,
-    # a cluster that does not come up. A member that is missing has an alert of its own.
+    # An unprocessed or invalid manifest, a failing step, or a cluster that does not start. A missing replica
+    # raises PostgresWithoutSpare instead.
     expr: |
       max without (instance, pod, condition, status) (
         pgherd_cluster_generation != pgherd_cluster_observed_generation
@@ -145,21 +145,20 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: >-
-        {{ $labels.namespace }}/{{ $labels.postgresql }} has not been as its manifest wants it for half an hour
-      description: "Look at: pgherd why -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+        {{ $labels.namespace }}/{{ $labels.postgresql }} has not matched its manifest for 30 minutes
+      description: "Run: pgherd why -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresChangeStuck.md
 
   - alert: PostgresConnectionsRunOut
-    # From postgres_exporter, which is a sidecar of your own; without it this alert never fires.
+    # Needs the postgres_exporter sidecar. Without it, this alert never fires.
     expr: |
       sum by (namespace, pod) (pg_stat_activity_count) > 0.9 * max by (namespace, pod) (pg_settings_max_connections)
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: >-
-        {{ $value }} connections to {{ $labels.pod }} in {{ $labels.namespace }}, more than nine tenths of what it takes;
-        soon new ones are refused
-      description: "Look at who is connected: SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2"
+        {{ $value }} connections to {{ $labels.pod }} in {{ $labels.namespace }}, more than 90% of max_connections
+      description: "List the sessions: SELECT usename, state, count(*) FROM pg_stat_activity GROUP BY 1, 2"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresConnectionsRunOut.md
 
   - alert: PostgresCertificateExpires
@@ -169,7 +168,7 @@ groups:
     annotations:
       summary: >-
         The certificate of {{ $labels.namespace }}/{{ $labels.postgresql }}
-        {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}; clients that check
-        it are refused from then on
-      description: "Look at the Secret that spec.tls.secretName names, and at who renews it"
+        {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}; clients that verify
+        it cannot connect after expiry
+      description: "Check the Secret in spec.tls.secretName and the tool that renews it"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresCertificateExpires.md

@@ -29,7 +29,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- printf "%s/%s:%s" .Values.image.registry .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
 
-{{/* Other labels than the operator's: its Service and its Deployment must not take the console's pods for theirs. */}}
+{{/* The console has its own labels, so that the operator's Service and Deployment do not select its pods. */}}
 {{- define "pgherd.consoleName" -}}
 {{- printf "%s-console" (include "pgherd.fullname" . | trunc 55 | trimSuffix "-") -}}
 {{- end -}}
@@ -46,7 +46,7 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
-{{/* For what database pods need: it stays when the release is uninstalled, so its labels must not change with it. */}}
+{{/* Labels for objects that database pods need. These objects outlive the release, so the labels must be stable. */}}
 {{- define "pgherd.kept" -}}
 helm.sh/resource-policy: keep
 {{- end -}}
@@ -67,7 +67,7 @@ helm.sh/resource-policy: keep
 {{- default (include "pgherd.fullname" .) .Values.existingConfiguration -}}
 {{- end -}}
 
-{{/* The annotation acid.zalan.do/controller of the clusters that are this release's; empty: those without it. */}}
+{{/* The value of acid.zalan.do/controller that this release manages. Empty selects clusters without it. */}}
 {{- define "pgherd.controllerID" -}}
 {{- if .Values.controllerID.create }}{{ default (include "pgherd.fullname" .) .Values.controllerID.name }}{{ end -}}
 {{- end -}}
@@ -93,12 +93,12 @@ helm.sh/resource-policy: keep
 {{- dict "all" (eq $text "*") "names" (uniq $names) | toJson -}}
 {{- end -}}
 
-{{/* Whether operator and database pods have their rights by ClusterRoles; empty: by Roles in the watched namespaces. */}}
+{{/* Non-empty if the operator and the database pods use ClusterRoles instead of Roles. */}}
 {{- define "pgherd.clusterWide" -}}
 {{- if or .Values.rbac.clusterWide (include "pgherd.watched" . | fromJson).all }}true{{ end -}}
 {{- end -}}
 
-{{/* The configuration as it is written: what the chart decides, then what the values say, without nulls. */}}
+{{/* The effective configuration: the chart's defaults, overridden by the values, without nulls. */}}
 {{- define "pgherd.configuration" -}}
 {{- $config := deepCopy .Values.configuration -}}
 {{- if not $config.docker_image -}}
@@ -124,23 +124,23 @@ helm.sh/resource-policy: keep
 {{- tpl (toYaml $config) . -}}
 {{- end -}}
 
-{{/* A scalar as a text of a ConfigMap: large numbers are floats here and must not become 1e+06. */}}
+{{/* Format a scalar for a ConfigMap. Helm reads numbers as floats, which must not print as 1e+06. */}}
 {{- define "pgherd.text" -}}
 {{- if kindIs "float64" . }}{{ if eq . (floor .) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}{{ else }}{{ . }}{{ end -}}
 {{- end -}}
 
-{{/* One option of the ConfigMap form: lists with commas, maps as key:value with commas. A value that has its quotes
-already, as the reference's chart wants it, gets no others. */}}
+{{/* Format one option for a ConfigMap: lists as a,b and maps as key:value,key:value. A value that is already quoted,
+as the Zalando chart requires, is not quoted again. */}}
 {{- define "pgherd.flat" -}}
 {{- if kindIs "slice" .value -}}
 {{- range .value -}}
-{{- if not (kindIs "string" .) }}{{ fail (printf "configuration.%s: a ConfigMap cannot say lists of objects. Cure: configTarget: OperatorConfigurationCRD" $.key) }}{{ end -}}
+{{- if not (kindIs "string" .) }}{{ fail (printf "configuration.%s: a ConfigMap cannot hold lists of objects. To fix: configTarget: OperatorConfigurationCRD" $.key) }}{{ end -}}
 {{- end -}}
 {{- join "," .value -}}
 {{- else if kindIs "map" .value -}}
 {{- $pairs := list -}}
 {{- range $key, $value := .value -}}
-{{- if or (kindIs "map" $value) (kindIs "slice" $value) }}{{ fail (printf "configuration.%s: a ConfigMap cannot say nested objects. Cure: configTarget: OperatorConfigurationCRD" $.key) }}{{ end -}}
+{{- if or (kindIs "map" $value) (kindIs "slice" $value) }}{{ fail (printf "configuration.%s: a ConfigMap cannot hold nested objects. To fix: configTarget: OperatorConfigurationCRD" $.key) }}{{ end -}}
 {{- $text := include "pgherd.text" $value -}}
 {{- $pairs = append $pairs (printf "%s:%s" $key (and (regexMatch "[,:]" $text) (not (regexMatch "^(\"[^\"]*\"|'[^']*')$" $text)) | ternary (quote $text) $text)) -}}
 {{- end -}}
@@ -150,7 +150,7 @@ already, as the reference's chart wants it, gets no others. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* (context, text): alerts and dashboards lead to the pages where the values say that they lie. */}}
+{{/* Takes (context, text) and replaces the runbook URL in alerts and dashboards with the configured one. */}}
 {{- define "pgherd.withRunbooks" -}}
 {{- $values := (index . 0).Values -}}
 {{- $console := ternary (printf "%s/docs/runbooks" (trimSuffix "/" $values.console.address)) "https://github.com/pgherd/pgherd/blob/main/docs/runbooks" $values.console.enabled -}}
@@ -159,8 +159,8 @@ already, as the reference's chart wants it, gets no others. */}}
 {{- end -}}
 
 {{/*
-Warnings about running operators, of whatever release or origin, that manage the same clusters. Looked for only where
-this release gets cluster-wide rights: whoever may give them may also list Deployments, and a refusal would be an error.
+Warn about other running operators that manage the same clusters. The lookup runs only for cluster-wide releases:
+their installer may list Deployments, and a forbidden lookup would fail the installation.
 */}}
 {{- define "pgherd.otherOperators" -}}
 {{- if and .Values.rbac.create (include "pgherd.clusterWide" .) -}}

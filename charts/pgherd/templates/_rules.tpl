@@ -1,10 +1,10 @@
 {{/*
-Rights of the operator, each one used by the code: a kind that is applied needs create, get and patch, one that is
-followed needs list and watch. In the namespaces of the clusters:
+The operator's permissions in the clusters' namespaces. The code uses each of them. Applying a kind needs create, get
+and patch. Caching it needs list and watch.
 */}}
 {{- define "pgherd.rules.clusters" -}}
 {{- $config := include "pgherd.configuration" . | fromYaml -}}
-# A look into the past is deleted when its time is over, and nothing else of this kind.
+# The operator deletes only expired temporary clones.
 - apiGroups: [acid.zalan.do]
   resources: [postgresqls]
   verbs: [get, list, watch, patch, delete]
@@ -15,12 +15,12 @@ followed needs list and watch. In the namespaces of the clusters:
   resources: [postgresteams]
   verbs: [list, watch]
 {{- if ($config.kubernetes).enable_owner_references }}
-# Where the admission plugin OwnerReferencesPermissionEnforcement is on, owner references that block a deletion need it.
+# The admission plugin OwnerReferencesPermissionEnforcement requires this for owner references that block deletion.
 - apiGroups: [acid.zalan.do]
   resources: [postgresqls/finalizers]
   verbs: [update]
 {{- end }}
-# Switchovers, restarts and other operations: people ask for them, the operator writes down what came of them.
+# Users request switchovers, restarts and other operations. The operator records the results.
 - apiGroups: [pgherd.io]
   resources: [postgresoperations]
   verbs: [create, list, watch, delete]
@@ -31,8 +31,8 @@ followed needs list and watch. In the namespaces of the clusters:
   resources: [pods]
   verbs: [get, list, watch, patch, delete]
 {{- if .Values.rbac.exec }}
-# Major upgrades, base backups that somebody asks for, and psql in the primary's pod, where the superuser cannot log in
-# any more because its Secret was lost or changed. A WebSocket is a get; Kubernetes 1.35 and later want create as well.
+# For major upgrades, manual backups, and resetting the superuser's password after its Secret was lost or changed.
+# A WebSocket needs get. Kubernetes 1.35 and later also require create.
 - apiGroups: [""]
   resources: [pods/exec]
   verbs: [get, create]
@@ -45,8 +45,8 @@ followed needs list and watch. In the namespaces of the clusters:
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [create, get, list, watch, patch, delete]
-# Made and marked for clusters of kubernetes_use_configmaps: "false", whatever the chart was told: the configuration is
-# edited while the operator runs.
+# For kubernetes_use_configmaps: "false". Always granted, because the configuration can be edited after the
+# installation.
 - apiGroups: [""]
   resources: [endpoints]
   verbs: [create, get, list, watch, patch, delete]
@@ -83,11 +83,11 @@ followed needs list and watch. In the namespaces of the clusters:
 {{- end }}
 {{- end -}}
 
-{{/* In all namespaces besides: the pods' account and its binding, made where a first cluster comes. */}}
+{{/* Additional cluster-wide permissions, such as creating the pods' account and binding in a new namespace. */}}
 {{- define "pgherd.rules.everywhere" -}}
 {{- $volumes := ((include "pgherd.configuration" . | fromYaml).kubernetes).storage_resize_mode }}
 {{- if has $volumes (list "ebs" "mixed") }}
-# Which volume of AWS belongs to a claim; ebs writes down its new size, too.
+# To find a claim's AWS volume. The mode ebs also records the new size.
 - apiGroups: [""]
   resources: [persistentvolumes]
   verbs: [get{{ if eq $volumes "ebs" }}, patch{{ end }}]
@@ -96,7 +96,7 @@ followed needs list and watch. In the namespaces of the clusters:
 - apiGroups: [scheduling.k8s.io]
   resources: [priorityclasses]
   verbs: [get]
-# What is being drained: members move away in time.
+# To move primaries off nodes that are being drained.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list, watch]
@@ -106,7 +106,7 @@ followed needs list and watch. In the namespaces of the clusters:
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings]
   verbs: [create]
-# pgherd login: who asks is what the API server wrote down, and whether it is allowed is what it says.
+# For pgherd login: the API server identifies and authorizes the user.
 - apiGroups: [certificates.k8s.io]
   resources: [certificatesigningrequests]
   verbs: [list, watch]
@@ -120,7 +120,7 @@ followed needs list and watch. In the namespaces of the clusters:
 - apiGroups: [authorization.k8s.io]
   resources: [subjectaccessreviews]
   verbs: [create]
-# To bind this one role, without having the rights in it.
+# To bind this one role without holding its permissions.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [clusterroles]
   resourceNames: [{{ include "pgherd.podAccount" . }}]
@@ -130,7 +130,7 @@ followed needs list and watch. In the namespaces of the clusters:
   resourceNames: [postgresqls.acid.zalan.do, operatorconfigurations.acid.zalan.do, postgresteams.acid.zalan.do, postgresoperations.pgherd.io, fabriceventstreams.zalando.org]
   verbs: [get]
 {{- if (include "pgherd.configuration" . | fromYaml).enable_crd_registration }}
-# A name that does not exist yet cannot be named here; create is all that is given for others.
+# Kubernetes cannot restrict create by resourceNames.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   verbs: [create]
@@ -141,7 +141,7 @@ followed needs list and watch. In the namespaces of the clusters:
 {{- end }}
 {{- end -}}
 
-{{/* In the operator's own namespace: its Lease, its configuration, and what that names. */}}
+{{/* Permissions in the operator's own namespace: its Lease, its configuration, and objects named there. */}}
 {{- define "pgherd.rules.own" -}}
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -190,7 +190,7 @@ followed needs list and watch. In the namespaces of the clusters:
 {{- with $kubernetes.infrastructure_roles_secret_name }}{{ $roles = append $roles (splitList "/" . | last) }}{{ end }}
 {{- range $kubernetes.infrastructure_roles_secrets }}{{ with .secretname }}{{ $roles = append $roles (splitList "/" . | last) }}{{ end }}{{ end }}
 {{- with uniq $roles }}
-# Of infrastructure roles.
+# Secrets of infrastructure roles.
 - apiGroups: [""]
   resources: [secrets, configmaps]
   resourceNames: {{ toJson . }}
@@ -214,9 +214,8 @@ followed needs list and watch. In the namespaces of the clusters:
 {{- end -}}
 
 {{/*
-Rights of the database pods: Patroni's. Those for ConfigMaps and those for Endpoints, whatever the configuration says:
-clusters that run keep to what they began with until their pods are replaced, and a primary without its rights steps
-down.
+Patroni's permissions in the database pods. They always cover both ConfigMaps and Endpoints: running pods keep their
+mode until they are replaced, and a primary that loses its permissions demotes itself.
 */}}
 {{- define "pgherd.rules.pods" -}}
 - apiGroups: [""]

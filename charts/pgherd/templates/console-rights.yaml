@@ -10,7 +10,7 @@ metadata:
   labels: {{- include "pgherd.consoleLabels" . | nindent 4 }}
 {{- if .Values.rbac.create }}
 ---
-# What the operator is told, which forecasts are made with.
+# Forecasts need the operator's configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -37,7 +37,7 @@ subjects:
 - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 {{- range $watched.all | ternary (list "") $watched.names }}
 ---
-# It may see which clusters there are. Everything else is read and changed with the rights of the person who asks for it.
+# The console lists clusters itself. All other requests use the signed-in user's permissions.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ empty . | ternary "ClusterRole" "Role" }}
 metadata:
@@ -67,7 +67,7 @@ subjects:
 {{- if hasPrefix "system:" . }}{{ fail (printf "console.impersonate: %s: users and groups of Kubernetes itself are not impersonated" .) }}{{ end }}
 {{- end }}
 ---
-# Only these names: without resourceNames this right is that of a cluster's administrator.
+# Without resourceNames, this permission would equal cluster administration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -84,7 +84,7 @@ rules:
   resourceNames: {{ toJson . }}
   verbs: [impersonate]
 {{- end }}
-# The login of the person, for the audit log. Nobody has rights by it.
+# The user's login, for the audit log. It grants nothing.
 - apiGroups: [authentication.k8s.io]
   resources: [userextras/login]
   verbs: [impersonate]

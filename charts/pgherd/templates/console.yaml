@@ -2,7 +2,7 @@
 {{- $console := .Values.console }}
 {{- $watched := include "pgherd.watched" . | fromJson }}
 {{- $name := include "pgherd.consoleName" . }}
-{{- $address := required "console.address: the address by which browsers reach the console, as https://pgherd.example.org" $console.address }}
+{{- $address := required "console.address: set the console's public URL, such as https://pgherd.example.org" $console.address }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -10,7 +10,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "pgherd.consoleLabels" . | nindent 4 }}
 spec:
-  # Who is signed in is in the memory of one process. After a restart the issuer lets people in again by itself.
+  # Sessions are kept in the memory of one process. After a restart, users sign in again.
   replicas: 1
   strategy: {type: Recreate}
   revisionHistoryLimit: 3
@@ -51,8 +51,8 @@ spec:
         - {name: OPERATOR_CONFIGURATION, value: {{ printf "%s%s/%s" (eq .Values.configTarget "ConfigMap" | ternary "configmap/" "") .Release.Namespace (include "pgherd.configurationName" .) | quote }}}
         - {name: OPERATOR_API_URL, value: {{ printf "http://%s.%s:%s" (include "pgherd.fullname" .) .Release.Namespace (include "pgherd.apiPort" .) | quote }}}
         - {name: READ_ONLY_MODE, value: {{ $console.readOnly | quote }}}
-        - {name: OIDC_ISSUER, value: {{ required "console.signIn.issuer: the address of your OpenID Connect issuer" $console.signIn.issuer | quote }}}
-        - {name: OIDC_CLIENT_ID, value: {{ required "console.signIn.clientID: what the issuer knows the console as" $console.signIn.clientID | quote }}}
+        - {name: OIDC_ISSUER, value: {{ required "console.signIn.issuer: set the URL of your OpenID Connect issuer" $console.signIn.issuer | quote }}}
+        - {name: OIDC_CLIENT_ID, value: {{ required "console.signIn.clientID: set the client ID that you registered with the issuer" $console.signIn.clientID | quote }}}
         {{- with $console.signIn.clientSecret }}
         - {name: OIDC_CLIENT_SECRET, valueFrom: {secretKeyRef: {name: {{ . }}, key: client-secret}}}
         {{- end }}
@@ -159,7 +159,7 @@ spec:
     {{- range concat .Values.networkPolicy.apiServerPorts $console.signIn.ports | uniq }}
     - {port: {{ . }}, protocol: TCP}
     {{- end }}
-  # What the operator says about itself.
+  # The operator's HTTP API.
   - to:
     - podSelector:
         matchLabels: {{- include "pgherd.selector" . | nindent 10 }}

@@ -1,4 +1,4 @@
-{{- /* What database pods stand on. All of it is kept when the release goes: the databases go on. */ -}}
+{{- /* Objects that database pods depend on. Uninstalling keeps them, so that the databases keep running. */ -}}
 {{- $account := include "pgherd.podAccount" . }}
 {{- $watched := include "pgherd.watched" . | fromJson }}
 {{- if .Values.rbac.create }}

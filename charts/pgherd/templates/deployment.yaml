@@ -20,7 +20,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        # Options that count from the next start are then in force too. The others need no restart.
+        # Restarts the operator when the configuration changes, because some options are read only at startup.
         checksum/config: {{ include "pgherd.configuration" . | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}

@@ -29,13 +29,13 @@ spec:
     {{- range .Values.networkPolicy.apiServerPorts }}
     - {port: {{ . }}, protocol: TCP}
     {{- end }}
-  # The operator that leads: the others pass questions of the HTTP API on to it.
+  # Other replicas forward HTTP API requests to the leader.
   - to:
     - podSelector:
         matchLabels: {{- include "pgherd.selector" . | nindent 10 }}
     ports:
     - {port: {{ include "pgherd.apiPort" . }}, protocol: TCP}
-  # PostgreSQL, Patroni's REST API, and the gate of PgBouncer where it runs beside them.
+  # PostgreSQL, Patroni's REST API, and the pause endpoint of a PgBouncer sidecar.
   - to:
     - namespaceSelector: {}
       podSelector:
@@ -44,7 +44,7 @@ spec:
     - {port: 5432, protocol: TCP}
     - {port: 8008, protocol: TCP}
     - {port: 8009, protocol: TCP}
-  # Poolers of our image, whose clients wait while the leadership moves.
+  # The operator pauses poolers during a switchover.
   - to:
     - namespaceSelector: {}
       podSelector:

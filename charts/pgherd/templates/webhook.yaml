@@ -8,7 +8,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "pgherd.labels" . | nindent 4 }}
 webhooks:
-# The operator writes the authorities of its certificate into each clientConfig.
+# The operator writes its CA bundle into each clientConfig.
 - name: clusters.pgherd.io
   clientConfig: {{- toYaml $clientConfig | nindent 4 }}
   rules:
@@ -28,7 +28,7 @@ webhooks:
   - {apiGroups: [acid.zalan.do], apiVersions: [v1], resources: [operatorconfigurations, postgresteams], operations: [CREATE, UPDATE]}
   namespaceSelector:
     matchLabels: {kubernetes.io/metadata.name: {{ .Release.Namespace }}}
-  # An operator that is away must not keep anybody from mending its configuration.
+  # The configuration must stay editable while the operator is down.
   failurePolicy: Ignore
   sideEffects: None
   admissionReviewVersions: [v1]
