@@ -24,7 +24,7 @@ from rattler.exceptions import SolverError
 ROOT = Path(__file__).resolve().parents[1]
 MACHINES = {"x86_64": "linux-64", "aarch64": "linux-aarch64"}
 FILES = {
-    # docs/decisions/020-programs.md says why not 14 to 16, and when 17 can follow.
+    # docs/develop/decisions/020-programs.md says why not 14 to 16, and when 17 can follow.
     "src/localkube/node/programs.json": {
         "postgresql 18": "postgresql=18",
         "patchelf": "patchelf",

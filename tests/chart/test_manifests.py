@@ -66,5 +66,15 @@ def test_values_in_the_documentation_are_values(helm: Helm, page: str) -> None:
     helm("template", "pgherd", str(CHART), *[word for one in given for word in ("--set", one)])
 
 
+@pytest.mark.parametrize("page", ["install.md", "monitoring.md"])
+def test_documented_values_files_are_accepted(helm: Helm, page: str, tmp_path: Path) -> None:
+    text = (ROOT / "docs" / page).read_text()
+    examples = re.findall(r"```yaml\n((?:# values.yaml|configuration:)\n.*?)```", text, re.DOTALL)
+    assert examples
+    for example in examples:
+        (tmp_path / "values.yaml").write_text(example)
+        assert helm.objects({}, "-f", str(tmp_path / "values.yaml")) != helm.objects({})
+
+
 def as_text(one: Any) -> str:
     return json.dumps(one, sort_keys=True)

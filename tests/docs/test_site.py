@@ -1,4 +1,4 @@
-"""The documentation as a site: every page is reachable, and whoever is in trouble finds the page for it."""
+"""The site builds, every page is reachable, and the troubleshooting page covers every alert."""
 
 from __future__ import annotations
 
@@ -23,20 +23,28 @@ def pages(entries: list[dict[str, Any]]) -> Iterator[str]:
 
 
 def test_every_page_is_in_the_navigation() -> None:
-    """But for those that others lead to: a folder of its own with a page that lists them."""
+    """Runbooks, decisions and the specification have their own index pages."""
     navigation = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]
     there = {str(page.relative_to(DOCS)) for page in (*DOCS.glob("*.md"), *DOCS.glob("*/*.md"))}
     there = {page for page in there if not page.startswith(("runbooks/", "specification/"))}
-    assert there == set(pages(navigation))
+    assert there | {"develop/decisions/README.md"} == set(pages(navigation))
 
 
-def test_whoever_has_to_act_finds_what_to_do() -> None:
+def test_troubleshooting_lists_every_runbook_and_every_reason_that_needs_action() -> None:
     runbooks = {f"runbooks/{page.name}" for page in (DOCS / "runbooks").glob("*.md")}
     assert [page for page in runbooks if page not in HELP] == []
     assert [reason for reason in LASTS_UNTIL_SOMEBODY_ACTS if f"`{reason}`" not in HELP] == []
 
 
-def test_it_builds_without_a_complaint() -> None:
+def test_decisions_are_numbered_consecutively_and_listed() -> None:
+    index = (DOCS / "develop/decisions/README.md").read_text()
+    for number, page in enumerate(sorted(DOCS.glob("develop/decisions/0*.md")), 1):
+        assert page.name.startswith(f"{number:03}-")
+        assert page.read_text().startswith(f"# {number}. ")
+        assert f"({page.name})" in index
+
+
+def test_it_builds_without_warnings() -> None:
     program = Path(sys.executable).with_name("zensical")
     built = subprocess.run([program, "build", "--strict"], cwd=ROOT, capture_output=True, text=True, check=False)
     assert built.returncode == 0, built.stdout + built.stderr

@@ -153,13 +153,15 @@ def test_a_job_runs(server: Container, postgres_root: Path) -> None:
 def test_documentation_and_image_say_the_same(postgres_image: str, postgres_root: Path) -> None:
     """The table of docs/images.md: a mark where the image has it."""
     held = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())
-    lines = [line for line in (ROOT / "docs/images.md").read_text().splitlines() if line.startswith("|")]
+    section = (ROOT / "docs/images.md").read_text().partition("## Extensions")[2].partition("\n## ")[0]
+    lines = [line for line in section.splitlines() if line.startswith("|")]
     header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     source = "debian" if postgres_image.endswith("-debian") else "wheels"
+    extensions = {name.strip("`"): row for row in rows for name in row[0].split(", ")}
+    assert {f"{source} {major}" for major in held} <= set(header)
     for column, title in enumerate(header):
         kind, _, major = title.rpartition(" ")
-        if kind != source:
+        if kind != source or major not in held:
             continue
-        marked = {row[0].strip("`") for row in rows if row[column] == "yes"}
-        listed = {row[0].strip("`") for row in rows if row[0].startswith("`")}
-        assert marked == listed - set(held[major]["lacks"]), f"{title}: lacks {held[major]['lacks']}"
+        marked = {name for name, row in extensions.items() if row[column] == "yes"}
+        assert marked == set(extensions) - set(held[major]["lacks"]), f"{title}: lacks {held[major]['lacks']}"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pgherd.errors import NotFound
-from pgherd.ui.documentation import Documentation, documentation
+from pgherd.ui.documentation import MOVED, Documentation, documentation
 
 BOOK = documentation()
 
@@ -32,6 +32,19 @@ def test_every_page_of_the_navigation_is_there() -> None:
             assert BOOK.page(path).title
 
 
+@pytest.mark.parametrize("old", [*MOVED, "architecture", "kubernetes.md", "decisions/008-operations"])
+def test_a_moved_page_redirects_to_an_existing_section(old: str) -> None:
+    url = BOOK.moved_to(old)
+    assert url
+    path, _, anchor = url.removeprefix("/docs/").partition("#")
+    assert (f'id="{anchor}"' if anchor else "<h1") in BOOK.page(path).body
+
+
+@pytest.mark.parametrize("path", ["", "install", "no-such-page"])
+def test_other_pages_do_not_redirect(path: str) -> None:
+    assert BOOK.moved_to(path) is None
+
+
 def test_pages_are_found_by_their_words() -> None:
     assert BOOK.search("forecast")[0].path == "changes"
     assert BOOK.search("nobody-wrote-this") == BOOK.search(" ") == []
@@ -42,9 +55,9 @@ def test_pages_are_found_by_their_words() -> None:
 @pytest.mark.parametrize(
     ("words", "path", "anchor"),
     [
-        ("connection string", "access", "connection-strings"),
-        ("connection strings", "access", "connection-strings"),
-        ("rotate password", "access", "rotate-a-password-now"),
+        ("connection string", "connect", "connection-strings"),
+        ("connection strings", "connect", "connection-strings"),
+        ("rotate password", "access", "rotate-a-password"),
         ("uninstall", "install", "uninstalling"),
     ],
 )
