@@ -5,7 +5,7 @@
 # * Clients need the label `database-client: "true"`. For clients in other namespaces, add a namespaceSelector.
 # * 443 and 6443 are the ports of the API server's Service and of the server itself. Network plugins check one or the other.
 #
-# `pgherd psql` and `pgherd switchover` go through the API server and need no rule.
+# `pgherd psql` and `pgherd switchover` fall back to the API server and need no rule.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: database-pods}
