@@ -38,7 +38,7 @@ class Helm:
         return done.stderr if fails else done.stdout
 
     def objects(self, values: dict[str, Any], *words: str) -> list[dict[str, Any]]:
-        """What the chart becomes with these values, in the release ``demo`` of namespace ``operators``."""
+        """Render the chart with these values, as the release ``demo`` of namespace ``operators``."""
         rendered = self("template", "demo", str(CHART), "-n", "operators", *self.given(values), *words)
         return [one for one in yaml.safe_load_all(rendered) if one]
 

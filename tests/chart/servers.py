@@ -40,7 +40,7 @@ class Audited:
         return self.log.stat().st_size
 
     def used(self, account: str, since: int = 0) -> Used:
-        """What a service account (``namespace:name``) did; the role it may bind is that of the database pods."""
+        """Return the permissions that an account (``namespace:name``) used. It may bind the database pods' role."""
         return used([self.log], f"system:serviceaccount:{account}", "postgres-pod", since)
 
     def account_kubeconfig(self, folder: Path, namespace: str, name: str) -> Path:

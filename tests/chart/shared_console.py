@@ -30,7 +30,7 @@ SECRET = "of the console"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 CLUSTERS = "/apis/acid.zalan.do/v1/namespaces/{}/postgresqls"
 TEAM = {"apiGroups": ["", "apps", "policy", "batch", "acid.zalan.do", "pgherd.io"], "resources": ["*"], "verbs": ["*"]}
-"""What the administrator of a namespace may do there."""
+"""Permissions of a namespace's administrator."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class Place:
 
 @contextlib.contextmanager
 def tls_before(place: Place, issuer: IssuerServer) -> Iterator[None]:
-    """What an ingress does: TLS ends here, and the request goes on as it came."""
+    """Terminate TLS and forward requests unchanged, like an ingress."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(issuer.authority, issuer.authority.with_suffix(".key"))
     host, port = place.address.partition("://")[2].split(":")
@@ -103,7 +103,7 @@ class SharedConsole:
     log: Path
 
     def visitor(self) -> httpx2.Client:
-        """A browser that nobody has signed in with."""
+        """A browser without a session."""
         return httpx2.Client(base_url=self.address, verify=False, headers={"accept": "text/html"}, timeout=120)
 
     def signed_in(self, name: str) -> httpx2.Client:

@@ -53,7 +53,7 @@ BELOW = ("", "/history", "/recovery", "/logs", "/edit", "/access", "/configurati
 
 @pytest.fixture(scope="module")
 def places() -> tuple[Place, Place]:
-    """Of the console, and of another one behind TLS."""
+    """Return the addresses of the console and of a second one behind TLS."""
     return Place.free(), Place.behind_tls()
 
 
@@ -76,7 +76,7 @@ def people(places: tuple[Place, Place], tmp_path_factory: pytest.TempPathFactory
     params=[pytest.param(True, id="trusting", marks=pytest.mark.long), pytest.param(False, id="ignorant")],
 )
 def trusts(request: pytest.FixtureRequest) -> bool:
-    """Whether the API server knows the issuer."""
+    """True if the API server trusts the issuer."""
     return bool(request.param)
 
 
@@ -139,7 +139,7 @@ def eve(console: SharedConsole) -> httpx2.Client:
 
 
 def resource_versions(at: Audited) -> dict[str, str]:
-    """Of all clusters."""
+    """Return each cluster's resource version by name."""
     found = (at.server.call("GET", CLUSTERS.format(team)).body["items"] for team in ("payments", "shop"))
     return {one["metadata"]["name"]: one["metadata"]["resourceVersion"] for items in found for one in items}
 
@@ -156,7 +156,7 @@ def test_people_see_and_count_what_is_theirs(ann: httpx2.Client, eve: httpx2.Cli
         assert "0 of 1 cluster" in page
 
 
-def test_nobody_opens_or_changes_the_clusters_of_others(
+def test_no_user_opens_or_changes_the_clusters_of_others(
     at: Audited, console: SharedConsole, eve: httpx2.Client
 ) -> None:
     before, theirs = resource_versions(at), "/clusters/payments/payments-db"
@@ -176,7 +176,7 @@ def test_nobody_opens_or_changes_the_clusters_of_others(
     assert resource_versions(at) == before
 
 
-def test_what_a_browser_sends_along_changes_nobody(eve: httpx2.Client, at: Audited) -> None:
+def test_request_headers_cannot_change_the_user(eve: httpx2.Client, at: Audited) -> None:
     claims = {
         "impersonate-user": "admin",
         "impersonate-group": "system:masters",
@@ -215,7 +215,7 @@ def test_a_session_cannot_be_made_up_nor_outlive_its_end(console: SharedConsole)
 
 
 def test_an_arrival_that_this_browser_did_not_begin(console: SharedConsole) -> None:
-    """Somebody else's code, so that one works in his name without noticing."""
+    """Another user's code must not silently sign the browser in as that user."""
     attacker = console.visitor()
     begun = attacker.get("/").headers["location"]
     state = httpx2.URL(begun).params["state"]
@@ -275,7 +275,7 @@ def test_the_console_itself_only_looks(trusts: bool, at: Audited, ann: httpx2.Cl
     assert "system:masters" not in str(persons)
 
 
-def test_what_somebody_may_do_he_can(at: Audited, console: SharedConsole, ann: httpx2.Client) -> None:
+def test_permitted_actions_succeed(at: Audited, console: SharedConsole, ann: httpx2.Client) -> None:
     assert "namespace: payments" in ann.get("/new").text, "proposed where she may"
     form = {"manifest": yaml.safe_dump(cluster("payments", "another")), "apply": "1"}
     assert ann.post("/new", data=form, headers={"origin": console.address}).status_code == 303
@@ -285,7 +285,7 @@ def test_what_somebody_may_do_he_can(at: Audited, console: SharedConsole, ann: h
 
 @contextlib.contextmanager
 def changing(at: Audited) -> Iterator[None]:
-    """Something happens to a cluster all the time, so that open pages are made anew."""
+    """Something happens to a cluster all the time, so that open pages are rendered again."""
     done = threading.Event()
 
     def change() -> None:
@@ -431,7 +431,7 @@ def test_a_viewer_of_two_namespaces_of_forty(at: Audited, console: SharedConsole
         page.locator("[name=login]").fill("ann")
         page.locator("[name=password]").fill("x")
         page.locator("[type=submit]").click()
-        # What somebody may see is remembered for a minute.
+        # Permissions are cached for a minute.
         title = page.get_by_role("heading", level=1)
         expect(title).to_contain_text(f"of {len(resource_versions(at))} clusters", timeout=MILLISECONDS)
         assert "team-" not in page.content()

@@ -203,7 +203,7 @@ def test_what_our_chart_decides_is_known() -> None:
 
 
 def as_the_reference(old: dict[str, Any], *, flat: bool) -> OperatorConfiguration:
-    """What its chart would have configured, but for names that it makes."""
+    """The Zalando chart's configuration, except for generated names."""
     given = {group: {**DEFAULTS[group], **old.get(group, {})} for group in DEFAULTS}
     merged = {group: {key: value for key, value in one.items() if value is not None} for group, one in given.items()}
     if flat:

@@ -75,7 +75,7 @@ NOT_SEEN_HERE = {
     "create subjectaccessreviews.authorization.k8s.io": "the same",
     "approve signers.certificates.k8s.io pgherd.io/login": "the same; and the server looks for it by itself",
 }
-"""What the chart grants and this test cannot see used, and why."""
+"""Permissions that this test does not exercise, with the reason."""
 
 WITHOUT_CLUSTER_WIDE_RIGHTS = {
     "get customresourcedefinitions.apiextensions.k8s.io fabriceventstreams.zalando.org": "may be there",
@@ -87,7 +87,7 @@ WITHOUT_CLUSTER_WIDE_RIGHTS = {
     "get priorityclasses.scheduling.k8s.io demo-pgherd-pod": "a missing one shows when a pod is refused",
     "list nodes": "primaries do not leave nodes that are drained, which is said in the log",
 }
-"""What an operator with Roles only asks for, is refused, and does without."""
+"""Requests that are denied to an operator with only Roles, which works without them."""
 
 
 @pytest.fixture(scope="module")
@@ -262,7 +262,7 @@ def test_no_right_is_lacking_and_none_is_idle(at: Audited, helm: Helm, tmp_path:
 
 @pytest.mark.parametrize("finalizers", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_clusters_outlive_their_definition(at: Audited, helm: Helm, tmp_path: Path, finalizers: bool) -> None:
-    """Somebody deletes the CRD, and with it all resources of the kind. Then both are applied again."""
+    """A user deletes the CRD, and with it all resources of the kind. Then both are applied again."""
     install(helm, {"configuration.kubernetes.enable_finalizers": finalizers})
     config = at.account_kubeconfig(tmp_path, NAMESPACE, NAME)
     (container,) = deployment(at)["spec"]["template"]["spec"]["containers"]

@@ -202,7 +202,7 @@ FORMER_CONFIG_MAP = {
 
 
 def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) -> None:
-    """A ConfigMap and a ClusterRole that nobody's release has; the former operator is scaled to nothing."""
+    """A ConfigMap and a ClusterRole that belong to no release. The Zalando operator is scaled to zero."""
     helm = Helm(helm_path, tmp_path, at.server.kubeconfig)
     at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": "plain"}})
     settings = {"metadata": {"name": RELEASE}, "data": FORMER_CONFIG_MAP}

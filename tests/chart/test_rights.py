@@ -51,7 +51,7 @@ def test_used_and_not_granted(tmp_path: Path) -> None:
         line("get", "leases", apiGroup="coordination.k8s.io", name="other"),
         line("get", "leases", apiGroup="coordination.k8s.io"),
         line("get", "pods", apiGroup="metrics.k8s.io", name="acid-0"),
-        # Somebody else, a line without an object, and one that is not whole.
+        # Another user, a line without an object, and a truncated line.
         line("delete", "secrets", user=USER + "-2"),
         json.dumps({"user": {"username": USER}, "verb": "get", "requestURI": "/version"}) + "\n",
         line("delete", "secrets")[:-30],
@@ -106,7 +106,7 @@ def test_refusals_of_rbac_only(tmp_path: Path) -> None:
 @pytest.fixture
 def account(tmp_path: Path) -> Account:
     if helm() is None:
-        pytest.skip("no helm. Cure: python hack/programs.py helm")
+        pytest.skip("no helm. To fix: python hack/programs.py helm")
     from api_client import Api
 
     made: Granted = render("pgherd", "pgherd", {"enable_crd_registration": False}, "operator")
@@ -114,7 +114,7 @@ def account(tmp_path: Path) -> Account:
 
 
 def test_a_platform_fails_at_its_end(account: Account, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """By what its account used and the chart does not grant; what was seen is recorded for the last test."""
+    """A request that the chart does not permit fails the platform. Requests are recorded for the last test."""
     folder = tmp_path / "recorded"
     folder.mkdir()
     monkeypatch.setenv("PGHERD_RECORD_RIGHTS", str(folder))

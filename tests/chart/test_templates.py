@@ -109,7 +109,7 @@ def one_of(objects: list[dict[str, Any]], kind: str, name: str = "") -> dict[str
 
 
 def configuration(objects: list[dict[str, Any]]) -> OperatorConfiguration:
-    """What the operator reads of it."""
+    """Parse the rendered configuration as the operator does."""
     for one in objects:
         if one["kind"] == "OperatorConfiguration":
             return parse_operator_configuration(one)
@@ -229,7 +229,7 @@ def test_both_forms_say_the_same(helm: Helm) -> None:
 def test_what_a_config_map_cannot_say_is_refused(helm: Helm, value: dict[str, Any]) -> None:
     given = helm.given(value | {"configTarget": "ConfigMap"})
     said = helm("template", "demo", str(CHART), *given, fails=True)
-    assert "Cure: configTarget: OperatorConfigurationCRD" in said
+    assert "To fix: configTarget: OperatorConfigurationCRD" in said
     helm.objects(value)
 
 
@@ -250,7 +250,7 @@ def test_roles_only_in_the_watched_namespaces(helm: Helm) -> None:
         assert here == pods | {(kind, "demo-pgherd-clusters") for kind in ("Role", "RoleBinding")}
 
 
-def test_the_webhook_brings_its_rights_and_nobody_else_has_them(helm: Helm) -> None:
+def test_the_webhook_brings_its_rights_only_when_enabled(helm: Helm) -> None:
     def about(values: dict[str, Any]) -> list[str]:
         objects = helm.objects({WATCHED: "one", **values})
         return [one["kind"] for one in objects if "validatingwebhookconfigurations" in str(one.get("rules"))]
@@ -281,7 +281,7 @@ def test_rights_have_no_wildcard_and_no_escalation(helm: Helm) -> None:
             for rule in one.get("rules", ()):
                 assert "*" not in [*rule["apiGroups"], *rule["resources"], *rule["verbs"]]
                 assert "escalate" not in rule["verbs"]
-                # Who may impersonate anybody may do everything.
+                # Unrestricted impersonation would grant every permission.
                 assert "impersonate" not in rule["verbs"] or (
                     rule.get("resourceNames") or rule["resources"] == ["userextras/login"]
                 )
@@ -374,8 +374,7 @@ def test_one_port(helm: Helm) -> None:
 
 
 def test_the_documented_policies_let_the_operator_in(helm: Helm) -> None:
-    text = (ROOT / "docs/install.md").read_text().partition("## Network policies for clusters")[2]
-    policies = list(yaml.safe_load_all(text.partition("```yaml\n")[2].partition("```")[0]))
+    policies = list(yaml.safe_load_all((ROOT / "examples/network-policies.yaml").read_text()))
     assert {policy["kind"] for policy in policies} == {"NetworkPolicy"}
     for policy in policies:
         for version_of_kubernetes in KUBERNETES_VERSIONS:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from api.scripts import script
 from pgherd.api.conditions import LASTS_UNTIL_SOMEBODY_ACTS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -34,6 +35,10 @@ def test_troubleshooting_lists_every_runbook_and_every_reason_that_needs_action(
     runbooks = {f"runbooks/{page.name}" for page in (DOCS / "runbooks").glob("*.md")}
     assert [page for page in runbooks if page not in HELP] == []
     assert [reason for reason in LASTS_UNTIL_SOMEBODY_ACTS if f"`{reason}`" not in HELP] == []
+
+
+def test_the_site_starts_with_the_readme() -> None:
+    assert (DOCS / "index.md").read_text() == script("front_page").front_page(), "run hack/front_page.py"
 
 
 def test_decisions_are_numbered_consecutively_and_listed() -> None:
