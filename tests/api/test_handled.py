@@ -21,9 +21,9 @@ from pgherd.api import parse_configmap, parse_operator_configuration, parse_post
 from pgherd.api.configuration.compat import notices, unhandled_options
 from pgherd.api.configuration.options import all_options
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.reference import handled
+from pgherd.api.reference import support
 from pgherd.api.reference.docs import compatibility_page
-from pgherd.api.reference.handled import GAPS, WITHOUT_EFFECT, Support, verdict_of_field, verdict_of_option
+from pgherd.api.reference.support import GAPS, WITHOUT_EFFECT, Support, verdict_of_field, verdict_of_option
 from pgherd.desired.unhandled import unhandled_fields
 
 SOURCES = Path(api.__file__).parents[1]
@@ -74,7 +74,7 @@ def test_every_field_and_option_has_one_verdict() -> None:
 @pytest.mark.parametrize("path", all_options())
 def test_an_option_is_read_exactly_if_it_is_said_to_count(path: str) -> None:
     verdict, key = verdict_of_option(path), all_options()[path].key
-    gap = handled.gap_of_option(path)
+    gap = support.gap_of_option(path)
     if verdict.word in (Support.SUPPORTED, Support.DIFFERS):
         assert is_read(key), "nothing reads it: it belongs to a gap, or has no effect"
     elif gap is None or not gap.partly:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from pgherd.api import default_configuration, overridden
-from pgherd.api.configuration.unworkable import unworkable_options
+from pgherd.api.configuration.checks import unworkable_options
 from pgherd.inspection.findings import findings
 from pgherd.inspection.line_numbers import Document
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.facts.scrubbing import Scrubber
+from pgherd.facts.redaction import Scrubber
 
 
 @pytest.mark.parametrize(

@@ -11,14 +11,14 @@ import pytest
 
 from kube.conftest import Server, new_namespace, until
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.manifest.tls import Tls
+from pgherd.api.manifest.server import Tls
 from pgherd.certificates import AUTHORITY, make_pair
 from pgherd.desired.pods.references import Reference
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.call import Call

@@ -15,8 +15,8 @@ from psycopg import errors, sql
 
 from pgherd.certificates import AUTHORITY, make_pair
 from pgherd.errors import DatabaseError, Unreachable
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, execute_together, fetch
 from postgresql_server import Server, free_port, running_server

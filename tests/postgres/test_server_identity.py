@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from pgherd.api.manifest.tls import Tls
+from pgherd.api.manifest.server import Tls
 from pgherd.certificates import AUTHORITY, Pair, make_pair, server_extensions
 from pgherd.errors import Fault
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.observe.server_identity import expiry, identity
 
 DAY = timedelta(days=1)

@@ -1,7 +1,7 @@
 """``pgherd report``: everything that helps to understand a cluster, in one file that may be sent to others.
 
 Invariant: no value of a Secret, a variable, a key or a password is in it. What an object has at a place for secrets is
-hidden by its place (:mod:`pgherd.facts.redaction`), then every text goes through :mod:`pgherd.facts.scrubbing`, which
+hidden by its place (:mod:`pgherd.facts.redaction`), then every text goes through :mod:`pgherd.facts.redaction`, which
 knows those same values and whatever looks like one. What could not be read is named in ``about.txt`` and stops nothing.
 """
 
@@ -28,8 +28,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.planning import PlanOptions, facts_of
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.redaction import HIDDEN, hidden_texts, redacted
-from pgherd.facts.scrubbing import Scrubber
+from pgherd.facts.redaction import HIDDEN, Scrubber, hidden_texts, redacted
 from pgherd.inspection.log_lines import sources
 from pgherd.inspection.look_ahead import look_ahead
 from pgherd.inspection.operator_start import start_of_operator

@@ -22,10 +22,10 @@ from datetime import UTC, datetime
 from typing import Any, NoReturn
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.api.configuration.checks import unworkable_options
 from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.unworkable import unworkable_options
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
 from pgherd.errors import Fenced, Forbidden, ManifestError, NotFound, PgherdError
 from pgherd.facts.surroundings import CustomObject, ObjectReference

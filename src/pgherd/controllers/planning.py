@@ -26,10 +26,10 @@ from pgherd.desired.replicas import replica_count
 from pgherd.desired.unhandled import unhandled_fields
 from pgherd.errors import Fault, ManifestError, Misnamed
 from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.databases import Databases

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.manifest.tls import Tls
+from pgherd.api.manifest.server import Tls
 from pgherd.desired.annotations import inherited_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import full_labels

@@ -1,7 +1,7 @@
 """Fields of a manifest that this release accepts and does not act upon yet.
 
 A person must never believe that something happens which does not: every field set in a manifest is either handled, or
-belongs to a gap (:mod:`pgherd.api.reference.handled`) and is reported in a condition, by ``pgherd validate`` and
+belongs to a gap (:mod:`pgherd.api.reference.support`) and is reported in a condition, by ``pgherd validate`` and
 ``pgherd plan``. The list shrinks as pgherd grows; it never holds a field whose objects are built but would be wrong.
 """
 
@@ -13,7 +13,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.reference.handled import GAPS
+from pgherd.api.reference.support import GAPS
 
 
 @dataclass(frozen=True)

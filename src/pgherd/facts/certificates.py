@@ -1,8 +1,12 @@
-"""Secrets with certificates that pgherd makes: their keys, and the marks that say when a new one is due."""
+"""Secrets with certificates that pgherd makes: their keys, and the marks that say when a new one is due.
+
+By what a database is recognised before it is told anything.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
@@ -20,3 +24,11 @@ def due(annotations: Mapping[str, str], hosts: Sequence[str], now: datetime) -> 
         return f"it is renewed since {renew_after}" if datetime.fromisoformat(renew_after) <= now else ""
     except (ValueError, TypeError):
         return "nothing says when it has to be renewed"
+
+
+@dataclass(frozen=True)
+class ServerIdentity:
+    """The certificate of the server must be for ``name`` and signed by one of ``authorities`` (texts in PEM form)."""
+
+    name: str
+    authorities: str

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.errors import Fault
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.infrastructure_roles import InfrastructureRole
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.facts.unknown import Unknown
 
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from pgherd.facts.pods import Pod
-from pgherd.facts.troubles import troubles
+from pgherd.facts.pods import Pod, troubles
 from pgherd.facts.workloads import Deployment
 
 LABEL = "connection-pooler"

@@ -2,12 +2,22 @@
 
 Invariant: the shape stays, so that programs find what they read; only texts are replaced. Values of variables,
 arguments and commands count as secrets, whatever their names are, because people write passwords there.
+
+Texts without secrets: for what people send to others.
+
+Two nets, because each has holes. Values that are known to be secret go wherever they stand, also encoded as Secrets,
+URLs and JSON encode them. And whatever looks like a password, a key or a token goes, known or not: a server writes a
+refused ``ALTER ROLE … PASSWORD '…'`` into its log.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import base64
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
+from urllib.parse import quote
 
 from pgherd.fields.paths import SENSITIVE
 
@@ -49,3 +59,56 @@ def _hidden(value: Any) -> Any:
     if isinstance(value, list | tuple):
         return [_hidden(item) for item in value]
     return HIDDEN if value not in (None, "") else value
+
+
+SHORTEST = 4
+"""A shorter value cannot be told from ordinary text; as the whole value of a field it is hidden all the same."""
+
+_SUSPICIOUS = (
+    # password 'x', password=x, "password": "x", PGPASSWORD=x, aws_secret_access_key = x
+    (
+        re.compile(
+            r"""((?:pass(?:word|wd|phrase)|secret[_-]?(?:access[_-]?)?key|api[_-]?key|auth[_-]?token)["']?\s*[=:]?\s*)"""
+            r"""(E?'(?:[^']|'')*'|"[^"]*"|(?<=[=:])\s*[^\s,;'"]+|(?<=[=:]\s)[^\s,;'"]+)""",
+            re.IGNORECASE,
+        ),
+        rf"\1{HIDDEN}",
+    ),
+    # scheme://user:password@host
+    (re.compile(r"(://[^:/@\s]+:)[^@\s]+(?=@)"), rf"\1{HIDDEN}"),
+    (re.compile(r"SCRAM-SHA-256\$\d+:\S+|\bmd5[0-9a-f]{32}\b"), HIDDEN),
+    (re.compile(r"(\b(?:Bearer|Basic)\s+)[A-Za-z0-9._~+/=-]{8,}"), rf"\1{HIDDEN}"),
+    (re.compile(r"\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*"), HIDDEN),
+    (re.compile(r"\b(?:AKIA|ASIA)[0-9A-Z]{16}\b"), HIDDEN),
+    (re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.S), HIDDEN),
+)
+
+
+class Scrubber:
+    """``known``: values that are secret. ``public`` are never hidden: names of objects, whatever they are used for."""
+
+    def __init__(self, known: Iterable[str], public: Iterable[str] = ()) -> None:
+        values = {value.strip() for value in known} - set(public)
+        forms = {form for value in values if len(value) >= SHORTEST for form in _forms(value)}
+        longest_first = sorted(forms, key=len, reverse=True)
+        self._known = re.compile("|".join(map(re.escape, longest_first))) if forms else None
+
+    def scrub(self, text: str) -> str:
+        """The text with every secret replaced."""
+        if self._known is not None:
+            text = self._known.sub(HIDDEN, text)
+        for pattern, replacement in _SUSPICIOUS:
+            text = pattern.sub(replacement, text)
+        return text
+
+
+def _forms(value: str) -> set[str]:
+    """As it is, and as other texts hold it."""
+    return {
+        value,
+        quote(value, safe=""),
+        json.dumps(value)[1:-1],
+        json.dumps(value, ensure_ascii=False)[1:-1],
+        value.replace("'", "''"),
+        base64.b64encode(value.encode()).decode(),
+    }

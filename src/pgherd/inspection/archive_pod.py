@@ -14,8 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pgherd.errors import KubernetesError, NotFound, PgherdError
-from pgherd.facts.pods import Pod
-from pgherd.facts.troubles import troubles
+from pgherd.facts.pods import Pod, troubles
 from pgherd.inspection.members import CONTAINER
 from pgherd.inspection.session import Session
 from pgherd.kube.client import LogOptions

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 
 from pgherd.errors import PgherdError
 from pgherd.facts.poolers import LABEL
-from pgherd.facts.scrubbing import Scrubber
+from pgherd.facts.redaction import Scrubber
 from pgherd.inspection.members import CONTAINER, look
 from pgherd.inspection.session import ReadingSession, Session
 from pgherd.kube.client import LogOptions, Selection

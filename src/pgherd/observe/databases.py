@@ -20,7 +20,7 @@ import asyncio
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from pgherd.api.manifest.access import Removal
+from pgherd.api.manifest.databases import Removal
 from pgherd.desired.context import Context
 from pgherd.desired.databases.contents import WantedContents, wanted_contents
 from pgherd.desired.databases.databases import WantedDatabases, wanted_databases

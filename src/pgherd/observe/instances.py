@@ -8,8 +8,7 @@ from types import MappingProxyType
 
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.pods import Pod
-from pgherd.facts.troubles import troubles
+from pgherd.facts.pods import Pod, troubles
 from pgherd.facts.unknown import Unknown
 
 POSTGRES = "postgres"

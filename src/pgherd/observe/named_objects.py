@@ -18,15 +18,15 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.manifest.tls import Tls
+from pgherd.api.manifest.server import Tls
 from pgherd.api.types import namespaced
 from pgherd.desired.databases.infrastructure_roles import RoleSource, infrastructure_roles, role_definitions
 from pgherd.desired.pods.references import Reference
 from pgherd.errors import Fault, Forbidden, PgherdError
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.key import Key
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube

@@ -13,11 +13,11 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
-from pgherd.api.manifest.tls import Tls
+from pgherd.api.manifest.server import Tls
 from pgherd.certificates import file_in_memory
 from pgherd.errors import Fault
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 
 AT_ANY_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name: a certificate that has expired can be read."""

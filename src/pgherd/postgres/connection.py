@@ -15,7 +15,7 @@ Every connection
   that a user's transaction holds is mended in the next pass and must not block that user's others.
 
 TLS is required (spec lifecycle 4.1). The server's certificate is verified where its authority is known
-(:class:`~pgherd.facts.server_identity.ServerIdentity`); otherwise the pods have signed theirs themselves.
+(:class:`~pgherd.facts.certificates.ServerIdentity`); otherwise the pods have signed theirs themselves.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ from psycopg.rows import TupleRow
 
 from pgherd.certificates import file_in_memory
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
+from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
-from pgherd.facts.server_identity import ServerIdentity
 
 CONNECT_TIMEOUT = 15
 STATEMENT_TIMEOUT = 60

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from pgherd.api.manifest.access import Grant
+from pgherd.api.manifest.databases import Grant
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import WantedDatabase, wanted_databases
 from pgherd.desired.databases.roles import WantedRole, wanted_roles

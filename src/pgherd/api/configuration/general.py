@@ -6,10 +6,9 @@ from typing import Annotated
 
 from pydantic import Field
 
-from pgherd.api.configuration.option import SAME, State, duration, option
-from pgherd.api.configuration.section import OptionSection
+from pgherd.api.configuration.option import SAME, OptionSection, State, duration, option
 from pgherd.api.duration import Duration
-from pgherd.api.manifest.kubernetes import FreeContainer
+from pgherd.api.manifest.embedded import FreeContainer
 from pgherd.api.types import CronText, Int32, StringMap, UInt32, WindowItem
 from pgherd.api.windows import WindowOperation
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from typing import Literal
 
-from pgherd.api.configuration.infrastructure_role import RoleDefinition
-from pgherd.api.configuration.option import SAME, State, duration, option
-from pgherd.api.configuration.section import OptionSection, ReadinessMerge
+from pgherd.api.configuration.option import SAME, OptionSection, ReadinessMerge, State, duration, option
+from pgherd.api.configuration.roles import RoleDefinition
 from pgherd.api.duration import Duration
-from pgherd.api.manifest.kubernetes import Probe
+from pgherd.api.manifest.embedded import Probe
 from pgherd.api.types import Int64, NamespacedName, StringMap
 
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from pgherd.api.configuration.option import SAME, State, option
-from pgherd.api.configuration.section import OptionSection
+from pgherd.api.configuration.option import SAME, OptionSection, State, option
 from pgherd.api.types import StringMap
 
 

@@ -6,8 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from pgherd.api.configuration.option import SAME, option, secret
-from pgherd.api.configuration.section import OptionSection
+from pgherd.api.configuration.option import SAME, OptionSection, option, secret
 from pgherd.api.types import CpuOrEmpty, CronText, Int32, MemoryOrEmpty, SecretText
 
 

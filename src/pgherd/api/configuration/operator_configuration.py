@@ -12,21 +12,19 @@ from enum import Enum
 
 from pydantic import Field, PrivateAttr
 
-from pgherd.api.configuration.aws_or_gcp import AwsOrGcp
-from pgherd.api.configuration.connection_pooler import ConnectionPoolerDefaults
-from pgherd.api.configuration.debug import Debug
+from pgherd.api.configuration.cluster_defaults import (
+    ConnectionPoolerDefaults,
+    MajorVersionUpgrade,
+    PatroniDefaults,
+    PostgresPodResources,
+)
 from pgherd.api.configuration.general import General
+from pgherd.api.configuration.integrations import AwsOrGcp, Scalyr
 from pgherd.api.configuration.kubernetes import Kubernetes
 from pgherd.api.configuration.load_balancer import LoadBalancer
-from pgherd.api.configuration.logging_rest_api import LoggingRestApi
 from pgherd.api.configuration.logical_backup import LogicalBackup
-from pgherd.api.configuration.major_version_upgrade import MajorVersionUpgrade
-from pgherd.api.configuration.patroni import PatroniDefaults
-from pgherd.api.configuration.postgres_pod_resources import PostgresPodResources
-from pgherd.api.configuration.scalyr import Scalyr
-from pgherd.api.configuration.teams_api import TeamsApi
-from pgherd.api.configuration.timeouts import Timeouts
-from pgherd.api.configuration.users import Users
+from pgherd.api.configuration.roles import TeamsApi, Users
+from pgherd.api.configuration.runtime import Debug, LoggingRestApi, Timeouts
 
 
 class Origin(Enum):

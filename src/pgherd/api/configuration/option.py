@@ -10,16 +10,19 @@ There are three layers in the CRD form (spec api 3.3), and one built-in value in
 ==================  ==========================================================================================
 
 Values are in the notation of the CRD (durations as text); the model's fields hold the typed value.
+
+The base of the sections of the operator configuration.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any
+from typing import Annotated, Any, Literal
 
 from pydantic import Field, SecretStr
 
+from pgherd.api.base import ApiModel, Schema
 from pgherd.api.duration import parse_duration
 
 
@@ -89,3 +92,11 @@ def duration(text: str, **layers: Any) -> Any:
 def secret(**layers: Any) -> Any:
     """An option that holds a credential; empty by default, hidden in every output."""
     return Field(default=SecretStr(""), json_schema_extra=_layers("", **layers))
+
+
+class OptionSection(ApiModel):
+    """A group of options. Every field has a value: the configuration is always complete."""
+
+
+ReadinessMerge = Annotated[Literal["AND", "OR", ""], Schema({"enum": ["AND", "OR"]})]
+"""Empty: the readiness expressions give way to the manifest's own terms; the schema lets nobody write that."""

@@ -10,8 +10,7 @@ from typing import Any
 from pydantic.fields import FieldInfo
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.option import Defaults
-from pgherd.api.configuration.section import OptionSection
+from pgherd.api.configuration.option import Defaults, OptionSection
 from pgherd.api.schema import defaults_of
 
 

@@ -13,9 +13,9 @@ from collections.abc import Iterator
 
 from pgherd.api import quantity
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.containers import Resources
 from pgherd.api.manifest.names import new_name_faults, service_name_faults
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.manifest.resources import Resources
 from pgherd.api.types import ROLE_NAME
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of, shown

@@ -7,6 +7,8 @@ They stay plain dicts, checked and pruned against the published definitions (``d
   dropped, declared defaults are filled in;
 * loosely, as the reference's decoder does with ``volumeSource``, which no schema checks: keys are matched without
   regard to case (spec api Q29), no defaults.
+
+Embedded Kubernetes objects as field types: plain dicts, checked by the published definitions.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from importlib import resources
-from typing import Any
+from typing import Annotated, Any
 
 from pydantic import GetCoreSchemaHandler
 from pydantic_core import CoreSchema, core_schema
@@ -213,3 +215,19 @@ class K8s:
             return decoded
 
         return core_schema.no_info_plain_validator_function(check)
+
+
+Container = Annotated[dict[str, Any], K8s("Container", sensitive=True)]
+ContainerPort = Annotated[dict[str, Any], K8s("ContainerPort")]
+Env = Annotated[dict[str, Any], K8s("EnvVar", sensitive=True)]
+EnvFrom = Annotated[dict[str, Any], K8s("EnvFromSource")]
+LabelSelector = Annotated[dict[str, Any], K8s("LabelSelector")]
+NodeAffinity = Annotated[dict[str, Any], K8s("NodeAffinity")]
+Probe = Annotated[dict[str, Any], K8s("Probe")]
+Toleration = Annotated[dict[str, Any], K8s("Toleration")]
+TopologySpreadConstraint = Annotated[dict[str, Any], K8s("TopologySpreadConstraint")]
+VolumeSource = Annotated[dict[str, Any], K8s("VolumeSource", stored=False)]
+"""Any Kubernetes volume source; the CRD leaves it free, so only the operator checks it."""
+
+FreeContainer = Annotated[dict[str, Any], K8s("Container", sensitive=True, stored=False)]
+"""A whole Kubernetes container that the CRD leaves free."""

@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from pgherd.api.base import ApiModel
-from pgherd.api.manifest.resources import Resources
+from pgherd.api.manifest.containers import Resources
 from pgherd.api.types import Int32
 
 _UNQUOTED = re.compile(r"[A-Za-z_][A-Za-z0-9_$]{0,62}")

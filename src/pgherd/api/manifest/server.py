@@ -1,11 +1,18 @@
-"""Version and parameters of the database server (spec api 2.5.1)."""
+"""Version and parameters of the database server (spec api 2.5.1).
+
+Patroni settings; snake_case because they map one to one to Patroni (spec api 2.5.3).
+
+A server certificate of your own (spec api 2.5.11).
+"""
 
 from __future__ import annotations
+
+from typing import Annotated, Literal
 
 from pydantic import Field
 
 from pgherd.api.base import ApiModel
-from pgherd.api.types import StringMap, Version
+from pgherd.api.types import Int32, Int64, StringMap, Version, WithoutNulls
 
 
 class Server(ApiModel):
@@ -21,3 +28,58 @@ class Server(ApiModel):
     are written into the pods, which then roll (shared_buffers, shared_preload_libraries, archive_command, ssl*, log*).
     `password_encryption` also chooses the hash of role passwords (default scram-sha-256).
     """
+
+
+class Patroni(ApiModel):
+    """Settings for Patroni. A number of 0 counts as absent."""
+
+    failsafe_mode: bool | None = None
+    """Keep the primary while Kubernetes cannot be reached, as long as all members confirm it."""
+    initdb: StringMap | None = None
+    """initdb options, merged over the defaults. For `data-checksums`, `debug`, `no-locale`, `noclean`, `nosync` and
+    `sync-only` the value `true` means the bare flag. Only used when the cluster is initialised.
+    """
+    loop_wait: Int32 | None = None
+    """Seconds between two runs of the loop. 0 counts as absent."""
+    maximum_lag_on_failover: Int64 | None = None
+    """Most bytes that a candidate for failover may lag behind. 0 counts as absent."""
+    pg_hba: list[str] | None = None
+    """Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all +<pam_role_name> all
+    pam` if people log in through the Teams API.
+    """
+    retry_timeout: Int32 | None = None
+    """Seconds to retry Kubernetes and PostgreSQL operations. 0 counts as absent."""
+    slots: Annotated[dict[str, StringMap], WithoutNulls] | None = None
+    """Permanent replication slots: slot name -> properties (`type`, `database`, `plugin`). Removing an entry removes
+    the slot, but only entries this operator process has seen.
+    """
+    synchronous_mode: Literal[True, False, "quorum"] | None = None
+    """A transaction is confirmed only after a replica has it; failover then loses no confirmed transaction. With
+    `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one holds up no commit. With a
+    Patroni before version 4 `quorum` means `true`.
+    """
+    synchronous_mode_strict: bool | None = None
+    """With synchronous_mode: refuse writes while there is no synchronous replica."""
+    synchronous_node_count: Int32 | None = None
+    """Number of synchronous replicas, with synchronous_mode."""
+    ttl: Int32 | None = None
+    """Seconds that the leader lock lives without being renewed, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
+    absent.
+    """
+
+
+class Tls(ApiModel):
+    """Secret and file names of the certificate, its key and its authority."""
+
+    secret_name: str = Field(alias="secretName")
+    """Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. A missing secret keeps
+    pods pending; no check by the operator.
+    """
+    ca_file: str | None = Field(default=None, alias="caFile")
+    """CA file: `SSL_CA_FILE`; relative to `/tls`, or `/tlsca` with `caSecretName`."""
+    ca_secret_name: str | None = Field(default=None, alias="caSecretName")
+    """Secret with the CA, mounted at `/tlsca`; only with `caFile`."""
+    certificate_file: str | None = Field(default=None, alias="certificateFile")
+    """Certificate file, relative to `/tls` or absolute: `SSL_CERTIFICATE_FILE`."""
+    private_key_file: str | None = Field(default=None, alias="privateKeyFile")
+    """Key file, relative to `/tls` or absolute: `SSL_PRIVATE_KEY_FILE`."""

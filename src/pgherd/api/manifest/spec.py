@@ -11,10 +11,10 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from pgherd.api.base import ApiModel, Nullable
-from pgherd.api.manifest.access import Grant, Removal
 from pgherd.api.manifest.clone import Clone, Standby
-from pgherd.api.manifest.fields import MaintenanceWindow, Roles
-from pgherd.api.manifest.kubernetes import (
+from pgherd.api.manifest.containers import Resources, Sidecar
+from pgherd.api.manifest.databases import Grant, PreparedDatabase, Removal
+from pgherd.api.manifest.embedded import (
     Container,
     Env,
     EnvFrom,
@@ -23,14 +23,10 @@ from pgherd.api.manifest.kubernetes import (
     Toleration,
     TopologySpreadConstraint,
 )
-from pgherd.api.manifest.patroni import Patroni
+from pgherd.api.manifest.fields import MaintenanceWindow, Roles
 from pgherd.api.manifest.pooler import ConnectionPooler
-from pgherd.api.manifest.prepared_databases import PreparedDatabase
-from pgherd.api.manifest.resources import Resources
-from pgherd.api.manifest.server import Server
-from pgherd.api.manifest.sidecar import Sidecar
+from pgherd.api.manifest.server import Patroni, Server, Tls
 from pgherd.api.manifest.streams import Stream
-from pgherd.api.manifest.tls import Tls
 from pgherd.api.manifest.volume import AdditionalVolume, Volume
 from pgherd.api.types import Cidr, Cron, Int32, Int64, StringMap, WithoutNulls
 

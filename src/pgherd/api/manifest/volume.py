@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from pgherd.api.base import ApiModel, Nullable
-from pgherd.api.manifest.kubernetes import LabelSelector, VolumeSource
+from pgherd.api.manifest.embedded import LabelSelector, VolumeSource
 from pgherd.api.types import Int32, Memory
 
 

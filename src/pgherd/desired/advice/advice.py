@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from pgherd.desired.advice import backups, databases, manifest, parameters, passwords, pods, security
+from pgherd.desired.advice import backups, databases, manifest, parameters, pods
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
@@ -17,7 +17,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     manifest.members,
     databases.roles,
     databases.rotation,
-    passwords.line_ends,
+    databases.line_ends,
     databases.prepared,
     databases.streams,
     databases.pooler,
@@ -26,7 +26,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     pods.containers,
     pods.placement,
     backups.variables,
-    security.pod_security,
+    pods.pod_security,
     manifest.sources,
     manifest.former_spellings,
     manifest.options,

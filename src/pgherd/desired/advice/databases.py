@@ -2,6 +2,8 @@
 
 Owners and names of ``spec.databases`` are not here: :mod:`pgherd.desired.databases.databases` gives them as faults, and
 the plan reports what it holds back because of them.
+
+Passwords that people put into Secrets by hand.
 """
 
 from __future__ import annotations
@@ -12,9 +14,10 @@ from pgherd.api.manifest.pooler import SCHEMA_CURE, UNUSABLE_SCHEMA, lookup_sche
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
-from pgherd.desired.databases.secrets import roles_without_secret
+from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
 from pgherd.desired.poolers.needs import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
 from pgherd.errors import Fault
+from pgherd.facts.secret import Secret
 from pgherd.fields.paths import path_of, shown
 
 
@@ -88,3 +91,23 @@ def pooler(ctx: Context) -> Iterator[Notice]:
     if user := pooler_user_refused(ctx):
         problem = f"is replaced by {pooler_user(ctx)}: the name is protected or belongs to the system"
         yield Notice("PoolerUserRefused", Fault("spec.connectionPooler.user", problem, "", shown(user)))
+
+
+PROBLEM = "ends with a line break, which belongs to the password: clients that strip it are refused"
+CURE = "store it without one, for example: printf %s PASSWORD | base64"
+
+
+def line_ends(ctx: Context) -> Iterator[Notice]:
+    """The output of ``echo PASSWORD | base64`` has a line end, and PostgreSQL takes it for a character."""
+    secrets = {secret.role: secret for secret in role_secrets(ctx)}
+    for role, credential in ctx.credentials.items():
+        if _ends_with_line(credential.password) and role in secrets and role not in ctx.infrastructure_roles:
+            secret = secrets[role]
+            yield Notice("PasswordLineEnd", Fault(f"Secret/{secret.name} data.password", PROBLEM, CURE))
+    for name, infrastructure_role in ctx.infrastructure_roles.items():
+        if _ends_with_line(infrastructure_role.password):
+            yield Notice("PasswordLineEnd", Fault(f"infrastructure role {name}", f"its password {PROBLEM}", CURE))
+
+
+def _ends_with_line(password: Secret) -> bool:
+    return password.reveal().endswith(("\n", "\r"))

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from pgherd.api.manifest.patroni import Patroni
+from pgherd.api.manifest.server import Patroni
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE

@@ -1,4 +1,7 @@
-"""Notices about the database pods: resources, volumes, containers and where they run."""
+"""Notices about the database pods: resources, volumes, containers and where they run.
+
+Notices about the restricted Pod Security Standard.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,11 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import refused_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.pods.affinity import readiness_labels_dropped
+from pgherd.desired.pods.pod_security_standard import violations
 from pgherd.desired.pods.resources import postgres_resources
+from pgherd.desired.pods.security import is_kept_as_it_was, is_restricted, overruled
 from pgherd.desired.pods.sidecars import sidecars
+from pgherd.desired.pods.statefulset import pod_template
 from pgherd.desired.pods.volumes import pod_volumes
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
@@ -97,3 +103,21 @@ def placement(ctx: Context) -> Iterator[Notice]:
         if not constraint.get("labelSelector"):
             path, problem = f"spec.topologySpreadConstraints[{index}]", "has no labelSelector and so matches no pod"
             yield Notice("SpreadWithoutSelector", Fault(path, problem, "add a labelSelector"))
+
+
+OPTIONS = "configuration.kubernetes"
+
+
+def pod_security(ctx: Context) -> Iterator[Notice]:
+    if is_kept_as_it_was(ctx):
+        problem = "does not count for this cluster, which was taken over from another operator"
+        cure = "set spec.podSecurityRestricted to true when image and volumes are ready for it, or to false"
+        yield Notice("PodSecurityKept", Fault(f"{OPTIONS}.pod_security_restricted", problem, cure))
+    if not is_restricted(ctx):
+        return
+    for option in overruled(ctx):
+        problem = "has no effect: the pods of this cluster are restricted"
+        yield Notice("PodSecurityWins", Fault(f"{OPTIONS}.{option}", problem))
+    for violation in violations(pod_template(ctx)["spec"]):
+        problem = f"would be refused by a namespace that enforces the restricted Pod Security Standard: {violation}"
+        yield Notice("PodSecurityViolated", Fault("database pods", problem))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from pgherd.api.manifest.access import Grant as Entry
+from pgherd.api.manifest.databases import Grant as Entry
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.errors import Fault

@@ -17,8 +17,8 @@ from typing import Any
 
 import yaml
 
-from pgherd.api.configuration.infrastructure_role import RoleDefinition
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.roles import RoleDefinition
 from pgherd.errors import Fault
 from pgherd.facts.infrastructure_roles import InfrastructureRole
 from pgherd.facts.secret import Secret

@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pgherd.api.manifest.prepared_databases import PreparedDatabase as Section
-from pgherd.api.manifest.prepared_databases import PreparedSchema as SchemaSection
+from pgherd.api.manifest.databases import PreparedDatabase as Section
+from pgherd.api.manifest.databases import PreparedSchema as SchemaSection
 from pgherd.api.types import DATABASE_NAME
 from pgherd.desired.context import Context
 from pgherd.desired.poolers.needs import pooler_user, poolers, reserved

@@ -16,7 +16,7 @@ from pgherd.desired.labels import base_labels, pooler_labels, pooler_selector
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, pooler_auth_secret, pooler_name
 from pgherd.desired.network.disruption_budgets import desired_pooler_budget
-from pgherd.desired.network.service_type import exposure, service_annotations, service_spec
+from pgherd.desired.network.services import exposure, service_annotations, service_spec
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.affinity import pod_affinity, tolerations
 from pgherd.desired.pods.containers import grace_period

@@ -1,10 +1,14 @@
-"""Requests and limits, the same structure for database, pooler and sidecar containers (spec api 2.5.4, 2.6.1)."""
+"""Requests and limits, the same structure for database, pooler and sidecar containers (spec api 2.5.4, 2.6.1).
+
+Further containers of the database pods (spec api 2.5.12).
+"""
 
 from __future__ import annotations
 
 from pydantic import Field
 
 from pgherd.api.base import ApiModel
+from pgherd.api.manifest.embedded import ContainerPort, Env
 from pgherd.api.types import Cpu, Memory
 
 
@@ -28,3 +32,20 @@ class Resources(ApiModel):
     """Upper limits."""
     requests: ResourceValues | None = None
     """Amounts that the scheduler reserves."""
+
+
+class Sidecar(ApiModel):
+    """One container beside the database."""
+
+    command: list[str] | None = None
+    """Entry point."""
+    env: list[Env] | None = Field(default=None, repr=False)
+    """Environment variables."""
+    image: str | None = None
+    """Image; a sidecar without one is refused."""
+    name: str | None = None
+    """Container name."""
+    ports: list[ContainerPort] | None = None
+    """Container ports."""
+    resources: Resources | None = None
+    """Requests and limits of the sidecar."""

@@ -1,10 +1,15 @@
-"""How long the operator waits, and how often it looks (spec api 3.4.6)."""
+"""How long the operator waits, and how often it looks (spec api 3.4.6).
+
+The HTTP interface (spec api 3.4.12).
+
+Switches for looking into the operator (spec api 3.4.10).
+"""
 
 from __future__ import annotations
 
-from pgherd.api.configuration.option import SAME, State, duration
-from pgherd.api.configuration.section import OptionSection
+from pgherd.api.configuration.option import SAME, OptionSection, State, duration, option
 from pgherd.api.duration import Duration
+from pgherd.api.types import Integer
 
 
 class Timeouts(OptionSection):
@@ -26,3 +31,25 @@ class Timeouts(OptionSection):
     """Pause between retries of a Patroni REST call."""
     patroni_api_check_timeout: Duration = duration("5s", schema_default=SAME, fallback=True)
     """Total time for such retries."""
+
+
+class LoggingRestApi(OptionSection):
+    """Section ``logging_rest_api``."""
+
+    api_port: Integer = option(8080, schema_default=SAME, fallback=True)
+    """Port of the HTTP interface."""
+    ring_log_lines: Integer = option(100, schema_default=SAME, fallback=True)
+    """Size of the per-cluster and per-worker log ring buffers."""
+    cluster_history_entries: Integer = option(1000, schema_default=SAME, fallback=True)
+    """Size of the per-cluster history of manifest changes."""
+
+
+class Debug(OptionSection):
+    """Section ``debug``."""
+
+    debug_logging: bool = option(True, schema_default=SAME)
+    """Log at debug level."""
+    enable_database_access: bool = option(True, schema_default=SAME)
+    """False: the operator never connects to Postgres (no roles, databases, extensions). Command line
+    `-nodatabaseaccess` forces false.
+    """

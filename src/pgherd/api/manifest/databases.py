@@ -1,4 +1,6 @@
-"""Who may do what in which database, and what becomes of roles and databases that leave the manifest.
+"""Databases with owner, reader and writer roles, schemas and extensions (spec api 2.5.6, 4.5).
+
+Who may do what in which database, and what becomes of roles and databases that leave the manifest.
 
 Neither section exists in the reference. Without them everything is as there: only prepared databases come with
 privileges, and nothing is taken away or dropped.
@@ -6,11 +8,36 @@ privileges, and nothing is taken away or dropped.
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
 from pgherd.api.base import ApiModel
+from pgherd.api.types import StringMap, WithoutNulls
+
+
+class PreparedSchema(ApiModel):
+    """One schema of a prepared database."""
+
+    default_roles: bool | None = Field(default=None, alias="defaultRoles")
+    """Create `<db>_<schema>_owner/_reader/_writer`. False: the database owner owns the schema."""
+    default_users: bool | None = Field(default=None, alias="defaultUsers")
+    """Create LOGIN roles for the schema roles. Ignored when `defaultRoles` is false."""
+
+
+class PreparedDatabase(ApiModel):
+    """One prepared database."""
+
+    default_users: bool | None = Field(default=None, alias="defaultUsers")
+    """Also create LOGIN roles `<db>_owner_user`, `<db>_reader_user`, `<db>_writer_user`."""
+    extensions: StringMap | None = None
+    """Extension name to schema; it is created there, or moved there."""
+    schemas: Annotated[dict[str, PreparedSchema], WithoutNulls] | None = None
+    """Schema name to options; letters, digits and `_`. Other names are skipped with a warning."""
+    secret_namespace: str | None = Field(default=None, alias="secretNamespace")
+    """Namespace of the secrets of the default users. Ignored with a warning unless `enable_cross_namespace_secret`.
+    """
+
 
 Privilege = Literal[
     "SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER",
