@@ -1,1 +1,1 @@
-"""What a change will bring, step by step until nothing is left to do: planner and a model of the world take turns."""
+"""Predicts every step of a change by running the planner against a model of the cluster until it converges."""

@@ -1,4 +1,4 @@
-"""What the catalogues say after privileges were given or taken, and after something was removed."""
+"""Simulates the effect of grants, revocations and removals on the catalogs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 
 
 def run(catalogs: Catalogs, step: SqlStep) -> Catalogs:
-    """The catalogues after the step. Raises NotImplementedError for a step that nothing is known of."""
+    """Return the catalogs after the step. Raises NotImplementedError for an unknown kind of step."""
     match step:
         case PrivilegeStep():
             return _with_privileges(catalogs, step)
@@ -37,7 +37,7 @@ def run(catalogs: Catalogs, step: SqlStep) -> Catalogs:
 
 
 def _without_database(catalogs: Catalogs, name: str) -> Catalogs:
-    """Nothing in it belongs to a role any more, nor the database itself, which counts as something in ``postgres``."""
+    """Remove the database and all ownership in it. Owning a database counts as owning an object in ``postgres``."""
     owner = catalogs.databases[name].owner
     roles = {
         role.name: replace(

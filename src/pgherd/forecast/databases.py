@@ -1,7 +1,6 @@
-"""What the catalogues say after SQL steps.
+"""Simulates the effect of SQL steps on the catalogs.
 
-A forecast never holds a password: the stored verifier of a role that is made here lets nobody in, and counts as the
-right one.
+A forecast never holds a password. Simulated roles get a placeholder verifier, which is treated as correct.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ from pgherd.plan.steps import DrawLogin, Manifest, PatchObject
 
 
 def run(world: World, step: SqlStep) -> None:
-    """Change the catalogues as the server would. Raises NotImplementedError for a step that nothing is known of."""
+    """Change the catalogs as the server would. Raises NotImplementedError for an unknown kind of step."""
     catalogs = world.observed.catalogs
     if not isinstance(catalogs, Catalogs):
         return
@@ -97,7 +96,7 @@ def _without(catalogs: Catalogs, name: str) -> dict[str, RoleFacts]:
 
 
 def bootstrapped(world: World) -> Catalogs:
-    """What the database image leaves behind in a new cluster (spec instance 1.20)."""
+    """Return the catalogs that the database image creates in a new cluster (spec instance 1.20)."""
     users = world.config.users
     inherits = frozenset({"INHERIT"})
     logins = ((users.super_username, {"SUPERUSER"}), (users.replication_username, {"REPLICATION"}))
@@ -115,7 +114,7 @@ def bootstrapped(world: World) -> Catalogs:
 
 
 def draw_login(world: World, step: DrawLogin) -> None:
-    """The Secret has another login beside the present one, which the database does not let in yet."""
+    """Add the next login to the Secret. The database does not accept it yet."""
     login = {NEXT_USERNAME: encoded(step.login), NEXT_PASSWORD: encoded_secret(STAND_IN)}
     _patch_secret(world, step.namespace, step.secret, {"data": login})
     catalogs = world.observed.catalogs
@@ -125,7 +124,7 @@ def draw_login(world: World, step: DrawLogin) -> None:
 
 
 def patch_secret(world: World, step: PatchObject) -> None:
-    """A merge patch of a role's Secret."""
+    """Apply a merge patch to a role's Secret."""
     _patch_secret(world, step.namespace, step.name, step.patch)
 
 
@@ -144,7 +143,7 @@ def _patch_secret(world: World, namespace: str, name: str, patch: Manifest) -> N
 
 
 def verifier(method: str) -> Verifier:
-    """One that lets nobody in."""
+    """Return a placeholder verifier that matches no password."""
     return Verifier(f"md5{'0' * 32}" if method == MD5 else f"SCRAM-SHA-256$4096:AA==${'A' * 43}=:{'A' * 43}=")
 
 

@@ -1,6 +1,6 @@
-"""About how long each kind of step takes until the next may begin, and for how much of that time nobody can write.
+"""Estimates how long each kind of step takes, and how long it pauses writes.
 
-The defaults are those of a small cluster that is healthy. What was measured in the cluster itself wins over them.
+The defaults describe a small, healthy cluster. Measurements from the cluster's own history override them.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pgherd.plan.operations.steps import ForOperation, StartUpgrade
 from pgherd.plan.steps import RecreatePod, Step
 
 Seconds = Mapping[str, float]
-"""Kind of step, as its class is called → seconds."""
+"""Class name of a step → seconds."""
 
 DEFAULTS: Seconds = MappingProxyType(
     {
@@ -42,31 +42,31 @@ PAUSES: Seconds = MappingProxyType(
         "NameData": 15.0,
     }
 )
-"""That of an upgrade in place grows with the number of tables."""
+"""Default write pauses. The pause of an in-place upgrade grows with the number of tables."""
 CHECK = "CheckUpgrade"
 """A :class:`StartUpgrade` that only checks."""
 MOMENT = 0.2
-"""Seconds of all other steps: one request, or one statement."""
+"""Seconds for any other step, which is a single request or statement."""
 START_OF_A_POD = RecreatePod.__name__
 
 
 @dataclass(frozen=True)
 class Durations:
-    """What was measured. Kinds of steps that are missing have their defaults."""
+    """Measured durations. Kinds of steps without a measurement use the defaults."""
 
     whole: Seconds = field(default_factory=dict)
     pauses: Seconds = field(default_factory=dict)
 
     def seconds_of(self, step: Step) -> float:
-        """Seconds until what comes after the step may begin."""
+        """Return the seconds until the next step can start."""
         return self.of_kind(_kind(step))
 
     def of_kind(self, kind: str) -> float:
-        """The same of a kind of step."""
+        """Return the duration of a kind of step, in seconds."""
         return self.whole.get(kind, DEFAULTS.get(kind, MOMENT))
 
     def pause_of(self, step: Step) -> float:
-        """Seconds without writes."""
+        """Return the seconds for which the step pauses writes."""
         if not step.impact.pauses_writes:
             return 0.0
         kind, whole = _kind(step), self.seconds_of(step)
@@ -82,7 +82,7 @@ def _kind(step: Step) -> str:
 
 
 def in_words(seconds: float) -> str:
-    """``5 s``, ``2 min``, ``1.5 h``: no more exact than it is."""
+    """Format an estimate with suitable precision: ``5 s``, ``2 min``, ``1.5 h``."""
     if seconds < 1:
         return "a moment"
     if seconds < 90:

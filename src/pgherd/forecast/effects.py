@@ -1,4 +1,4 @@
-"""What each kind of step changes. A test walks all kinds, and fails for one that nothing is known of here."""
+"""Simulates the effect of each kind of step. A test fails if a kind is missing here."""
 
 from __future__ import annotations
 
@@ -67,11 +67,11 @@ PATRONI_DEFAULTS = {
     "max_wal_senders": "10",
     "max_worker_processes": "8",
 }
-"""What a parameter returns to that nobody sets (Patroni's documentation, dynamic configuration)."""
+"""Values of parameters that are not set (Patroni's documentation, dynamic configuration)."""
 
 
 def take_effect(world: World, step: Step) -> None:
-    """Change the world as the step does. Raises NotImplementedError for a kind that nothing is known of."""
+    """Apply the step to the model. Raises NotImplementedError for an unknown kind of step."""
     match step:
         case SqlStep():
             databases.run(world, step)
@@ -133,7 +133,7 @@ def _adopt(world: World, step: Adopt) -> None:
 
 
 def _adjust_volume(world: World, step: AdjustVolume) -> None:
-    """AWS is done at once."""
+    """Modify the volume. In the model, AWS finishes immediately."""
     claim = world.observed.claims[step.claim]
     annotations = {**claim.metadata.annotations, ADJUSTED: str(step.wish)}
     spec = {"resources": {"requests": {"storage": claim.spec.storage}}}
@@ -142,7 +142,7 @@ def _adjust_volume(world: World, step: AdjustVolume) -> None:
 
 
 def _back_up(world: World) -> None:
-    """The members tell of a new backup."""
+    """Make the members report a new backup."""
     patroni = world.observed.patroni
     if isinstance(patroni, PatroniCluster):
         now = {"backup": world.now.strftime("%Y-%m-%dT%H:%M:%SZ")}
@@ -154,7 +154,7 @@ def _back_up(world: World) -> None:
 
 
 def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBeside | GiveUp) -> None:
-    """An upgrade goes as far as the step brings it."""
+    """Advance an upgrade to the phase that follows the step."""
     if isinstance(step, GiveUp):
         return
     if isinstance(step, CopyBeside):
@@ -174,7 +174,7 @@ def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBe
 
 
 def _report(world: World, operation: str, phase: str, member: str = "") -> None:
-    """What the pod says about an upgrade, or all pods say."""
+    """Set the upgrade report of ``member``, or of all pods."""
     report = {"operation": operation, "phase": phase, "message": "nothing is in the way"}
     text = msgspec.json.encode(report).decode()
     world.change_instances(
@@ -183,7 +183,7 @@ def _report(world: World, operation: str, phase: str, member: str = "") -> None:
 
 
 def _upgrade(world: World, version: int) -> None:
-    """All members have the data of another version."""
+    """Set the major version of all members."""
 
     def changed(instance: Instance) -> Instance:
         status = replace(instance.status, server_version=version * 10000) if instance.status is not None else None
@@ -216,7 +216,7 @@ def _apply(world: World, manifest: Manifest) -> None:
 
 
 def _delete(world: World, step: Delete) -> None:
-    """The cluster itself is there until its finalizer is gone."""
+    """Delete an object. The cluster resource remains until its finalizer is removed."""
     resource = world.observed.resource
     if step.kind != "postgresql" or resource is None:
         world.remove(step.kind, step.namespace, step.name)

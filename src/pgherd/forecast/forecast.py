@@ -1,10 +1,10 @@
-"""All steps that a change brings, until nothing is left to do.
+"""Predicts all steps of a change, until the cluster converges.
 
-The planner answers for one pass, and a pass does at most one thing that clients notice. So planner and world take
-turns: a plan is made, its steps take effect, what follows from them comes to rest, and the next plan is made. The
-operator will do the same with the real world, as long as nothing else happens there.
+The planner covers one pass, and a pass has at most one step that disturbs clients. The forecast therefore loops: it
+plans, applies the steps to the model, lets the model settle, and plans again. The operator takes the same steps in the
+real cluster unless something else happens there.
 
-When only time can help, the clock of the world moves: by a minute, then to the maintenance window that is awaited.
+If a plan only waits, the model's clock advances: first by a minute, then to the next maintenance window.
 """
 
 from __future__ import annotations
@@ -35,20 +35,20 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Impact, Step, Wait
 
 PASSES = 200
-"""More than any change needs; a forecast that has not ended by then says so."""
+"""More passes than any change needs. A forecast that reaches this limit reports it."""
 AFTER_OPERATIONS = ("restarts", "rolling update")
-"""Concerns that wait while a person's operation moves the leadership or restarts a member."""
+"""Concerns that wait while an operation changes the leader or restarts a member."""
 
 COSTS_A_COPY = (Impact.RESTART_REPLICA, Impact.STOP_WRITES, Impact.RESTART_PRIMARY, Impact.SWITCHOVER)
 
 
 @dataclass(frozen=True)
 class ForecastStep:
-    """``number`` of the pass, from 1, in which the operator will take the step, and ``seconds`` that it takes, about.
-    For ``paused`` of them the cluster accepts no writes.
+    """A predicted step.
 
-    ``waits_for``: what holds it back at first. ``begins``: when the maintenance window opens that it, or a step before
-    it, waits for; None for what goes on at once.
+    ``number`` is the pass that takes it, starting at 1. ``seconds`` is its estimated duration, and ``paused`` the part
+    of it without writes. ``waits_for`` lists the reasons that block it at first. ``begins`` is the start of the
+    maintenance window that this step or an earlier one waits for, or None if it can run immediately.
     """
 
     number: int
@@ -62,8 +62,11 @@ class ForecastStep:
 
 @dataclass(frozen=True)
 class Forecast:
-    """``steps`` in their order. ``blocked``: what is held back at the end. ``unforeseen``: sentences about what the
-    forecast cannot know; without any it is whole."""
+    """The predicted steps, in order.
+
+    ``blocked`` lists the changes that are still held back at the end. ``unforeseen`` describes the gaps in the
+    forecast, and is empty if the forecast is complete.
+    """
 
     steps: tuple[ForecastStep, ...]
     blocked: tuple[Blocked, ...] = ()
@@ -71,17 +74,17 @@ class Forecast:
 
     @property
     def changes(self) -> tuple[ForecastStep, ...]:
-        """What people are told: all steps but those that only write down how far an operation is."""
+        """The steps shown to users: all except status updates of operations."""
         return tuple(item for item in self.steps if not is_bookkeeping(item.step))
 
     @property
     def seconds(self) -> float:
-        """About how long all of it takes, without the time until a window opens."""
+        """Estimated total duration, excluding the wait for a maintenance window."""
         return sum(item.seconds for item in self.steps)
 
     @property
     def write_pause(self) -> float:
-        """For about how many seconds, together, nobody can write."""
+        """Estimated total seconds without writes."""
         return sum(item.paused for item in self.steps)
 
 
@@ -91,7 +94,7 @@ def forecast(
     now: datetime,
     measured: Durations = NOTHING_MEASURED,
 ) -> Forecast:
-    """From one look, whose manifest may be an edited one. ``now`` is in UTC; ``measured``: durations that are known.
+    """Forecast from one observation, whose manifest may have been edited. ``now`` is in UTC.
 
     Raises ManifestError when the manifest cannot be used.
     """
@@ -103,7 +106,7 @@ def forecast(
 
 
 def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forecast:
-    """Let planner and world take turns until nothing is left to do; ``world`` is then as it will be."""
+    """Plan and simulate until nothing is left to do. Leaves ``world`` in its final state."""
     steps: list[ForecastStep] = []
     unforeseen = list(_unknown(world.observed))
     waiting = _Waiting(_not_well(world.observed))
@@ -137,10 +140,11 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
 
 @dataclass
 class _Waiting:
-    """What the steps to come wait for.
+    """Tracks the reasons why upcoming steps wait.
 
-    ``sick``: members that were not well at the first look → what is said about them. The model mends them at once; in
-    truth all steps that cost a healthy copy wait for that. ``begins`` is the last opening that the clock was moved to.
+    ``unhealthy`` maps each member that was unhealthy at the start to a message. The model heals members immediately,
+    but the real operator waits for them before it takes down a healthy one. ``begins`` is the last window opening that
+    the clock was advanced to.
     """
 
     sick: dict[str, str]
@@ -159,7 +163,7 @@ class _Waiting:
             self.reasons.setdefault(concern, {})[f"PostgresOperation {operation} goes first"] = None
 
     def explain(self, item: ForecastStep) -> ForecastStep:
-        """The step with what held its concern back until now."""
+        """Attach the reasons that have blocked the step's concern so far."""
         self.rested = self.in_vain = False
         reasons = self.reasons.pop(item.concern, {})
         if item.step.impact in COSTS_A_COPY:
@@ -169,7 +173,7 @@ class _Waiting:
         return replace(item, waits_for=tuple(reasons), begins=self.begins)
 
     def let_time_pass(self, world: World, plan: Plan) -> bool:
-        """Move the clock on a little, then to the next moment that something waits for; False when time is no help."""
+        """Advance the clock by one pass, or else to the next deadline. Return False if waiting does not help."""
         if not self.rested and any(isinstance(step, Wait) for step in plan.steps):
             world.now += PASS
             self.rested = True
@@ -185,14 +189,14 @@ class _Waiting:
 
 
 def _with_start(item: ForecastStep, seconds: float) -> ForecastStep:
-    """Members start because of the StatefulSet that was written."""
+    """Attribute the start-up time of new members to the step that wrote the StatefulSet."""
     if isinstance(item.step, Apply) and item.step.manifest["kind"] == "StatefulSet":
         return replace(item, seconds=seconds)
     return item
 
 
 def _begun(observed: Observed, now: datetime) -> Observed:
-    """With a status that says since when something is under way: the operator writes it with its first step."""
+    """Set the Progressing condition, as the operator does with the first step of a change."""
     resource = observed.resource
     if resource is None or resource.true_since(ConditionType.PROGRESSING) is not None:
         return observed
@@ -204,7 +208,7 @@ def _begun(observed: Observed, now: datetime) -> Observed:
 
 
 def _not_well(observed: Observed) -> dict[str, str]:
-    """In the planner's words, so that nothing is said twice."""
+    """Describe unhealthy and lagging members. The wording matches the planner's, so duplicates collapse."""
     leader, patroni = observed.leader, observed.patroni
     if isinstance(patroni, Unknown) or leader is None or leader.member is None:
         return {}
@@ -232,8 +236,7 @@ def _unknown(observed: Observed) -> list[str]:
 
 
 def _pending_operations(observed: Observed) -> list[Blocked]:
-    """What people asked for and what does not begin, for want of an approval for example. An upgrade that is awaited
-    is told by its own concern."""
+    """List operations that cannot start, such as unapproved ones. Upgrades are reported by their own concern."""
     return [
         Blocked(f"{operation.spec.action} ({operation.metadata.name})", operation.status.message)
         for operation in observed.operations or ()

@@ -1,7 +1,7 @@
-"""What Patroni does by itself: members join, one leads, the others follow it, and all hear of their configuration.
+"""Simulates Patroni: members join, elect a leader, replicate from it and load configuration changes.
 
-Each function is one kind of happening, as in :mod:`pgherd.forecast.pods`. Only what a person has to cure stays as it
-is: a member on a node that is not heard any more, and one whose data have to be looked at.
+Each transition is one function, as in :mod:`pgherd.forecast.pods`. Failures that need manual action persist: a member
+on an unreachable node, and a member whose data must be inspected.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PRIMARY, REPLICA = "master", "replica"
 
 
 def members_join(world: World) -> None:
-    """Whoever runs is a member. The first of all bootstraps the cluster."""
+    """Register running pods as members. The first one bootstraps the cluster."""
     if not any(_is_new(instance) for instance in world.observed.instances):
         return
     if isinstance(world.observed.patroni, Unknown):
@@ -34,7 +34,7 @@ def members_join(world: World) -> None:
 
 
 def members_elect(world: World) -> None:
-    """Somebody leads when the leader's PostgreSQL does not run any more."""
+    """Elect a new leader if the leader's PostgreSQL has stopped."""
     instances, leader = world.observed.instances, world.observed.leader
     if leader is not None and (_runs(leader) or leader.lost):
         return
@@ -44,7 +44,7 @@ def members_elect(world: World) -> None:
 
 
 def members_follow(world: World) -> None:
-    """The leader is up, and the others stream from it."""
+    """Bring the leader up and make the replicas stream from it."""
     leader, patroni = world.observed.leader, world.observed.patroni
     if leader is None or not _runs(leader) or not isinstance(patroni, PatroniCluster):
         return
@@ -67,7 +67,7 @@ def members_follow(world: World) -> None:
 
 
 def configuration_is_heard(world: World) -> None:
-    """Each Patroni says what waits for a restart since the configuration was changed."""
+    """Make each Patroni report the restart that a configuration change requires."""
     if unheard := world.unheard:
         world.unheard = {}
         world.change_instances(
@@ -80,8 +80,11 @@ def configuration_is_heard(world: World) -> None:
 
 
 def started(world: World, instance: Instance) -> Instance:
-    """PostgreSQL begins anew, as a replica, with the present configuration; but for smaller values than those that its
-    data were last written with. They come with a restart after the primary's, or after its own promotion."""
+    """Start PostgreSQL with the current configuration.
+
+    On a replica, decreased hot standby parameters stay pending until it restarts after the primary, or after its own
+    promotion.
+    """
     smaller = () if instance.is_leader else written_larger(world)
     member = instance.member or Member(instance.name, MemberRole.REPLICA, "starting", 0, Unknown("it starts"))
     world.unheard = {name: changes for name, changes in world.unheard.items() if name != instance.name}
@@ -98,7 +101,7 @@ def started(world: World, instance: Instance) -> Instance:
 
 
 def written_larger(world: World) -> tuple[PendingChange, ...]:
-    """Smaller values that the leader does not run with yet, or did not when its pod ended."""
+    """Return the decreases that the leader has not applied yet, or had not applied when its pod stopped."""
     leader = world.observed.leader
     if leader is None:
         return world.left_larger
@@ -106,7 +109,7 @@ def written_larger(world: World) -> tuple[PendingChange, ...]:
 
 
 def lead(world: World, name: str) -> None:
-    """The member leads, on a new timeline; the former leader starts anew and follows it."""
+    """Promote the member on a new timeline. The previous leader restarts as its replica."""
     patroni, former = world.observed.patroni, world.observed.leader
     timeline = max((_timeline(instance) for instance in world.observed.instances), default=0) + 1
     if not isinstance(patroni, PatroniCluster):
@@ -129,12 +132,12 @@ def lead(world: World, name: str) -> None:
 
 
 def pending_of(instance: Instance) -> tuple[PendingChange, ...]:
-    """What waits for a restart."""
+    """Return the parameter changes that wait for a restart."""
     return instance.member.pending_changes if instance.member is not None else ()
 
 
 def with_pending(instance: Instance, changes: tuple[PendingChange, ...]) -> Instance:
-    """The same member, of which Patroni says that this waits for a restart."""
+    """Return the instance with ``changes`` as its pending restart."""
     member, status = instance.member, instance.status
     if member is not None:
         member = replace(member, pending_restart=bool(changes), pending_changes=changes)
@@ -144,7 +147,7 @@ def with_pending(instance: Instance, changes: tuple[PendingChange, ...]) -> Inst
 
 
 def _joined(present: tuple[PendingChange, ...], changes: tuple[PendingChange, ...]) -> tuple[PendingChange, ...]:
-    """Compared with the values that run: a parameter that has been set back waits for nothing."""
+    """Merge pending changes. A parameter that is set back to its running value is no longer pending."""
     pending = {change.parameter: change for change in present}
     for change in changes:
         former = pending.pop(change.parameter, change)
@@ -158,17 +161,17 @@ def _runs(instance: Instance) -> bool:
 
 
 def _is_new(instance: Instance) -> bool:
-    """Its container runs, and Patroni has not said anything of it yet."""
+    """True if the container is running but Patroni does not list the member yet."""
     return instance.running and not instance.terminating and not instance.lost and instance.member is None
 
 
 def _stays(instance: Instance) -> bool:
-    """It does not come up by itself."""
+    """True if the member cannot recover without manual action."""
     return instance.lost or (instance.member is not None and bool(instance.member.waits_for_copy))
 
 
 def _is_settled(instance: Instance, leader: Instance, limit: int) -> bool:
-    """It is up, leads or follows closely, and answers."""
+    """True if the member is healthy, reachable, and either the leader or caught up."""
     follows = instance.is_leader or (instance.streams and instance.follows(_timeline(leader), limit))
     return instance.is_healthy and instance.ready and follows and instance.status is not None
 
@@ -187,7 +190,7 @@ def _synchronous(patroni: PatroniCluster, leader: Instance) -> list[str]:
 
 
 def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> Instance:
-    """The member is up in this role."""
+    """Return the instance, running in the given role."""
     leads = role in (MemberRole.LEADER, MemberRole.STANDBY_LEADER)
     former = instance.member or Member(instance.name, role, "", timeline, 0)
     member = replace(former, role=role, state="running" if leads else "streaming", timeline=timeline, lag=0)
@@ -214,7 +217,7 @@ def _version(world: World) -> int:
 
 
 def _upgraded_to(world: World) -> str:
-    """What the last upgrade of a cluster that sleeps made of its data; empty where there was none, or a way back."""
+    """Return the version of a hibernated cluster's last upgrade; empty if there was none or it was rolled back."""
     changed = [
         operation
         for operation in world.observed.operations or ()
@@ -227,7 +230,7 @@ def _upgraded_to(world: World) -> str:
 
 
 def _begin(world: World) -> None:
-    """A first member runs: Patroni has its configuration and its objects, and the database of a new cluster is new."""
+    """Simulate the first member's start: Patroni's configuration, its objects, and the catalogs of a new cluster."""
     context, observed = world.context, world.observed
     has_data = is_initialized(world.cluster)
     dynamic = {**configuration_patch(context, {}), **standby_change(context, {}, ())}
@@ -240,5 +243,5 @@ def _begin(world: World) -> None:
                 manifest["kind"], by_others(manifest["kind"], metadata["name"], metadata["namespace"], annotations)
             )
     if context.is_standby or has_data:
-        return  # what the catalogues hold shows when somebody leads
+        return  # the catalogs are unknown until there is a leader
     world.observed = replace(world.observed, catalogs=databases.bootstrapped(world))

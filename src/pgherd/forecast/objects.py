@@ -32,11 +32,11 @@ VIEWS: dict[str, type[View]] = {
     "Service": Service,
     "StatefulSet": StatefulSet,
 }
-"""Kinds of what is written, as caches decode them."""
+"""View type of each kind that steps write, as the caches decode it."""
 
 
 def applied(manifest: Manifest, former: View | None, uid: str) -> View:
-    """After our apply. ``former`` is the object before it, None for a new one; ``uid`` that of a new one."""
+    """Return the object after a server-side apply. For a new object, ``previous`` is None and ``uid`` is used."""
     stamped = decoding.plain(fingerprint.stamped(manifest))
     manager = {"manager": fingerprint.MANAGER, "operation": "Apply", "fieldsV1": fingerprint.field_set(stamped)}
     view = _view(stamped, former, uid, manager)
@@ -46,7 +46,7 @@ def applied(manifest: Manifest, former: View | None, uid: str) -> View:
 
 
 def created(manifest: Manifest, uid: str) -> View:
-    """After our creation of a Secret: its content belongs to no later apply."""
+    """Return a Secret after its creation. No later apply owns its content."""
     marks = fingerprint.stamped(without_content(manifest))["metadata"]
     owned: Manifest = {"f:metadata": {"f:annotations": {f"f:{fingerprint.APPLIED}": {}}}}
     manager = {"manager": fingerprint.MANAGER, "operation": "Update", "fieldsV1": owned}
@@ -54,13 +54,13 @@ def created(manifest: Manifest, uid: str) -> View:
 
 
 def by_others(kind: str, name: str, namespace: str, annotations: dict[str, str], **content: Any) -> View:
-    """Made by Kubernetes or Patroni because of what we wrote."""
+    """Return an object that Kubernetes or Patroni creates in response to a step."""
     metadata = {"name": name, "namespace": namespace, "uid": f"forecast-{kind}-{name}", "resourceVersion": "1"}
     return _decode({"kind": kind, "metadata": {**metadata, "annotations": annotations}, **content})
 
 
 def pod(template: Manifest, name: str, namespace: str, uid: str) -> View:
-    """Made by a StatefulSet from its template."""
+    """Return the pod that a StatefulSet creates from its template."""
     metadata = {**(template.get("metadata") or {}), "name": name, "namespace": namespace, "uid": uid}
     status = {"phase": "Running"}
     return _decode({"kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}, "status": status})
@@ -77,7 +77,7 @@ def _view(manifest: Manifest, former: View | None, uid: str, manager: Manifest) 
     }
     view = _decode({**manifest, "metadata": {**manifest["metadata"], **identity}})
     if isinstance(view, StatefulSet | Deployment) and isinstance(former, StatefulSet | Deployment):
-        return msgspec.structs.replace(view, status=former.status)  # its controller writes that
+        return msgspec.structs.replace(view, status=former.status)  # owned by its controller
     return view
 
 

@@ -1,7 +1,7 @@
-"""What Kubernetes does by itself: controllers look at what was written, pods come, run and go.
+"""Simulates Kubernetes: controllers observe changes, and pods are created, start and terminate.
 
-Each function is one kind of happening, and does all of it that can happen now. Their order is free: the forecast lets
-them take turns until everything rests (:mod:`pgherd.forecast.simulation`), tests let them come late.
+Each transition is one function, and they can run in any order. The forecast repeats them until nothing changes
+(:mod:`pgherd.forecast.simulation`). Tests delay them.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pgherd.plan.comparison.template import images, template_of
 
 
 def controllers_look(world: World) -> None:
-    """The controllers of StatefulSets and Deployments know what was written last, and pods of the latter are ready."""
+    """Let StatefulSets and Deployments observe their latest generation. Pods of Deployments become ready."""
     for kind in ("StatefulSet", "Deployment"):
         for view in world.observed.children.get(kind, {}).values():
             generation = view.metadata.generation
@@ -31,9 +31,9 @@ def controllers_look(world: World) -> None:
 
 
 def pods_are_counted(world: World) -> None:
-    """One move of the StatefulSet's controller: what is missing is made, then the last that is too many is ended.
+    """Run the StatefulSet controller once: create missing pods, then delete the highest surplus pod.
 
-    Where its policy is ``OrderedReady``, it does nothing beyond the first pod that is not ready.
+    With the policy ``OrderedReady``, it stops at the first pod that is not ready.
     """
     statefulset = world.observed.statefulset
     if statefulset is None:
@@ -51,7 +51,7 @@ def pods_are_counted(world: World) -> None:
 
 
 def pods_start(world: World) -> None:
-    """The containers run. What kept one from it is over: what goes wrong in truth shows in the next look."""
+    """Start all containers. The model assumes that earlier start failures are over."""
     if any(not (instance.running or instance.terminating or instance.lost) for instance in world.observed.instances):
         world.change_instances(
             lambda instance: (
@@ -61,7 +61,7 @@ def pods_start(world: World) -> None:
 
 
 def pods_end(world: World) -> None:
-    """Those that were told to end are gone."""
+    """Remove terminating pods."""
     ending = [instance for instance in world.observed.instances if instance.terminating]
     for instance in ending:
         world.remove("Pod", "", instance.name)
@@ -76,7 +76,7 @@ def _started(instance: Instance) -> Instance:
 
 
 def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
-    """A pod as the StatefulSet has them, with its claim."""
+    """Create a pod and its claim from the StatefulSet's templates."""
     template, key = fields(statefulset.spec.template), world.observed.key
     stored = {"spec": {"template": template}}
     instance = Instance(

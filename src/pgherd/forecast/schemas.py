@@ -1,4 +1,4 @@
-"""What the catalogues say of schemas, privileges and extensions after steps about them."""
+"""Simulates the effect of steps on schemas, default privileges and extensions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pgherd.plan.databases.sql_steps import ContentStep
 
 
 def run(schemas: Schemas, step: ContentStep) -> Schemas:
-    """The facts after the step. Raises NotImplementedError for a step that nothing is known of."""
+    """Return the schemas after the step. Raises NotImplementedError for an unknown kind of step."""
     match step:
         case CreateSchema():
             return _with_schema(schemas, step.schema, SchemaFacts(step.owner))

@@ -1,4 +1,4 @@
-"""What happens without the operator between two passes, until nothing moves any more."""
+"""Simulates Kubernetes and Patroni between two passes of the operator."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ HAPPENINGS: tuple[Callable[[World], None], ...] = (
     members_follow,
     configuration_is_heard,
 )
-"""Each kind of them."""
+"""Every state change that happens without the operator."""
 ROUNDS = 100
-"""More than any cluster needs to come to rest."""
+"""More rounds than any cluster needs to settle."""
 
 
 def settle(world: World) -> bool:
-    """Let everything come to rest; whether anything moved.
+    """Run all transitions until nothing changes. Return True if anything changed.
 
-    It all goes well here: what goes wrong in truth shows in the next look, and in a new forecast. Where Patroni could
-    not be asked, nobody knows what moves.
+    Nothing fails in the model. Real failures show up in the next observation and its forecast. If Patroni was
+    unreachable, nothing is simulated.
     """
     begin = world.observed
     if isinstance(begin.patroni, Unknown) and begin.instances:

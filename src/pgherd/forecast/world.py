@@ -1,7 +1,7 @@
-"""The world of a forecast: one cluster as the planner sees it, changed by steps and by what follows from them.
+"""The model that a forecast runs on: one cluster as the planner sees it.
 
-Invariant: everything here follows from the first look and from the steps of plans; nothing is asked of anybody. What
-the first look did not know stays unknown, and the forecast says so.
+Invariant: its state follows from the initial observation and the planned steps alone. Facts that were unknown at the
+start stay unknown, and the forecast reports them.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from pgherd.plan.context import build_context
 
 STAND_IN = Secret("not drawn yet")
 PASS = timedelta(minutes=1)
-"""The forecast's clock moves on by so much with each pass: what needs no more than a moment of rest has had it."""
+"""Minimum time by which each pass advances the model's clock, so that short waits expire."""
 
 
 @dataclass
 class World:
-    """``observed`` is replaced by each change; ``now`` is in UTC.
+    """State of the model. Each change replaces ``observed``. ``now`` is in UTC.
 
-    ``unheard``: member → what waits for a restart there, as soon as its Patroni has heard of a changed configuration.
-    ``left_larger``: smaller values that the last leader had not taken over when its pod ended.
+    ``unreported`` maps a member to the pending changes that it will report once it loads the new configuration.
+    ``left_larger`` holds the decreases that the last leader had not applied when its pod stopped.
     """
 
     observed: Observed
@@ -46,12 +46,12 @@ class World:
 
     @property
     def context(self) -> Context:
-        """What the builders of manifests take. Raises ManifestError when the manifest cannot be built."""
+        """Input of the manifest builders. Raises ManifestError if it cannot be built."""
         return build_context(self.observed, self.manifest, self.config, lambda: STAND_IN)
 
     @property
     def cluster(self) -> Cluster:
-        """What the planner looks at."""
+        """Input of the planner."""
         return Cluster(self.observed, self.config, self.context, self.now)
 
     @property
@@ -60,23 +60,23 @@ class World:
         return self.now.isoformat(sep=" ")
 
     def uid(self) -> str:
-        """A new one."""
+        """Return a new uid."""
         self.made += 1
         return f"forecast-{self.made}"
 
     def put(self, kind: str, view: View) -> None:
-        """A child is there now, or has changed."""
+        """Add or replace a child object."""
         children = {**self.observed.children.get(kind, {}), self._place(view): view}
         self.observed = replace(self.observed, children={**self.observed.children, kind: children})
 
     def remove(self, kind: str, namespace: str, name: str) -> None:
-        """A child is gone."""
+        """Remove a child object."""
         place = name if namespace in ("", self.observed.key.namespace) else f"{namespace}/{name}"
         children = {key: view for key, view in self.observed.children.get(kind, {}).items() if key != place}
         self.observed = replace(self.observed, children={**self.observed.children, kind: children})
 
     def end_pod(self, name: str) -> None:
-        """A pod is told to end. That of a member is there until it has; of others nobody waits for that."""
+        """Delete a pod. A member's pod becomes terminating; any other pod disappears immediately."""
         if name not in {instance.name for instance in self.observed.instances}:
             self.remove("Pod", "", name)
         elif (pod := self.observed.child("Pod", name)) is not None:
@@ -87,11 +87,11 @@ class World:
         )
 
     def change_instances(self, change: Callable[[Instance], Instance]) -> None:
-        """Change every instance, and what Patroni says of the members with it."""
+        """Apply ``change`` to every instance and update Patroni's member list."""
         self.set_instances(map(change, self.observed.instances))
 
     def set_instances(self, instances: Iterable[Instance]) -> None:
-        """These pods are there now. Patroni knows their members, unless it could not be asked."""
+        """Replace the instances. Patroni's member list follows, unless Patroni was unreachable."""
         found = tuple(sorted(instances, key=lambda instance: instance.ordinal))
         patroni = self.observed.patroni
         if isinstance(patroni, PatroniCluster):

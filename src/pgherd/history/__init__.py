@@ -1,7 +1,7 @@
-"""What was done to a cluster, why, and what came of it: pure, as everything that can be tested without a cluster.
+"""The change history of a cluster: steps, their causes and their outcome. This package does no I/O.
 
-Invariant: a step stands in the history before it begins. So an operator that dies in the middle leaves no gap, and the
-next one knows by the plan it makes whether the step was done: what is planned again was not.
+Invariant: a step is recorded before it starts, so an operator crash leaves no gap. The next operator can tell from its
+own plan whether the step was done: a step that is planned again was not.
 
 =============  =====================================================================================
 ``ledger``     the record itself: entries with their causes and steps

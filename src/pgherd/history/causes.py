@@ -1,4 +1,4 @@
-"""Why something is done: what differs between the manifest of now and the one that was handled last."""
+"""Finds the causes of a change by comparing the manifest and configuration with those last reconciled."""
 
 from __future__ import annotations
 
@@ -22,14 +22,17 @@ from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import Plan
 
 HIDDEN = "…"
-"""Stands for a value that may be a secret."""
+"""Placeholder for a value that may be secret."""
 NOT_SHOWN = "a value changed that no record shows, as those of variables and keys"
 
 
 @dataclass(frozen=True)
 class News:
-    """What a pass knows beside the manifest: the operator's ``settings``, and who wrote the manifest when, as far as
-    that is known. ``first``: no earlier pass of the cluster had these settings; a later one has another cause."""
+    """Inputs of a pass other than the manifest.
+
+    ``settings`` is the operator's configuration. ``writer`` is the manifest's last field manager and time, if known.
+    ``first`` is true for the cluster's first pass with these settings; they do not cause later passes.
+    """
 
     settings: Mapping[str, Any] = field(default_factory=dict)
     first: bool = False
@@ -37,12 +40,12 @@ class News:
 
 
 def is_changed(ledger: Ledger, resource: PostgresqlResource) -> bool:
-    """Whether somebody wrote another spec since the last one that was handled."""
+    """True if the spec has changed since it was last reconciled."""
     return ledger.generation not in (0, resource.metadata.generation)
 
 
 def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: News) -> tuple[Cause, ...]:
-    """What the next steps go back to; nothing when they go on with what the last entry began."""
+    """Return the causes of the planned steps; empty if they continue the last entry."""
     operations = sorted({step.operation for step in plan.effects if isinstance(step, ForOperation)})
     noted = ledger.open.causes if ledger.open is not None else ()
     causes = [cause for name in operations if (cause := Cause(Origin.OPERATION, note=name)) not in noted]
@@ -67,7 +70,7 @@ def handled(ledger: Ledger, resource: PostgresqlResource, settings: Mapping[str,
 
 
 def settings_of(config: OperatorConfiguration, version: str) -> dict[str, Any]:
-    """All options that differ from their defaults, and the version of the operator, which counts like one."""
+    """Return the options that differ from their defaults, and the operator's version."""
     settings: dict[str, Any] = {"pgherd": version}
     defaults = default_configuration()
     for path, option in all_options().items():
@@ -78,14 +81,14 @@ def settings_of(config: OperatorConfiguration, version: str) -> dict[str, Any]:
 
 
 def last_writer(managed_fields: Sequence[Mapping[str, Any]]) -> tuple[str, datetime | None]:
-    """Manager and time of the newest change of an object that was not one of its status."""
+    """Return the manager and time of an object's latest change, ignoring its status."""
     entries = [entry for entry in managed_fields if entry.get("time") and not entry.get("subresource")]
     newest = max(entries, key=lambda entry: str(entry["time"]), default=None)
     return (str(newest.get("manager", "")), datetime.fromisoformat(newest["time"])) if newest else ("", None)
 
 
 def visible(value: Any) -> Any:
-    """The value without what may be a secret: variables keep their names, keys of stores nothing."""
+    """Redact possible secrets. Environment variables keep their names; storage keys are hidden entirely."""
     if isinstance(value, Mapping):
         return {key: _hidden(below) if key in SENSITIVE else visible(below) for key, below in value.items()}
     return [visible(item) for item in value] if isinstance(value, list) else value

@@ -1,4 +1,4 @@
-"""How long steps took in this cluster, and how long writes paused for them: for the next forecast."""
+"""Measured durations and write pauses of a cluster's past steps, used by the next forecast."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from statistics import median
 from pgherd.history.ledger import Entry, RecordedStep
 
 LAST = 5
-"""Steps of a kind that count: the cluster of last year was another one."""
+"""Number of recent steps per kind that count. Older ones no longer represent the cluster."""
 
 
 def measured(entries: Iterable[Entry]) -> dict[str, float]:

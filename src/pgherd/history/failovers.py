@@ -1,8 +1,8 @@
-"""Changes of the leader that nobody asked for.
+"""Detects unplanned leader changes.
 
-Patroni writes a line for each new timeline into the annotation ``history`` of its configuration object: the timeline
-that ended, its last position, a reason, and in newer versions when that was and who leads since. What a recorded step
-brought about is not told again.
+Patroni appends a row to the ``history`` annotation of its configuration object for each new timeline. The row has the
+previous timeline, its last position and a reason. Newer versions add the time and the new leader. Changes that a
+recorded step caused are not recorded again.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ TOLERANCE = timedelta(seconds=60)
 
 @dataclass(frozen=True)
 class TimelineChange:
-    """``timeline`` is the new one. ``at`` and ``leader`` are unknown to old versions of Patroni, and to all of them for
-    timelines that a clone has from its source."""
+    """The start of a new ``timeline``.
+
+    Old Patroni versions do not record ``at`` and ``leader``. Both are also missing for timelines that a clone inherited
+    from its source.
+    """
 
     timeline: int
     at: datetime | None = None
@@ -35,15 +38,15 @@ class TimelineChange:
 
 
 def timelines(annotations: Mapping[str, str]) -> str:
-    """What Patroni's configuration object says of timelines; empty before the cluster has begun.
+    """Return Patroni's timeline history as JSON; empty before bootstrap.
 
-    It says nothing at all about a cluster that is still on its first one.
+    Patroni writes no history while the cluster is on its first timeline.
     """
     return annotations.get(_TIMELINES) or (NO_CHANGE if annotations.get(_INITIALIZED) else "")
 
 
 def read_changes(text: str) -> tuple[TimelineChange, ...]:
-    """The lines of that text, oldest first; none when it cannot be read."""
+    """Parse the timeline history, oldest first. Invalid text gives no changes."""
     try:
         return tuple(_read(*row) for row in json.loads(text))
     except (ValueError, TypeError):
@@ -56,13 +59,13 @@ def _read(timeline: int, _position: int, _reason: str, at: str = "", leader: str
 
 
 def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Ledger:
-    """Write down each new timeline that no step of ours explains: as an entry, or as a cause of the one that goes on.
+    """Record each new timeline that no step explains, as a new entry or as a cause of the open entry.
 
-    The first look at a cluster only remembers the timeline.
+    The first observation of a cluster only stores its timeline.
     """
     newest = max((change.timeline for change in changes), default=1)
     if changes and newest < ledger.timeline:
-        # Other data serve since an upgrade, a restore or a way back. Their next failover has a lower number.
+        # An upgrade, restore or rollback replaced the data, so the next failover has a lower timeline number.
         return msgspec.structs.replace(ledger, timeline=newest)
     if newest <= ledger.timeline:
         return ledger
@@ -78,9 +81,9 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
 
 
 def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Iterator[int]:
-    """For each step that moved the leader the one timeline that it began: the nearest in time.
+    """Yield the timeline that each leader-changing step started, which is the one closest in time.
 
-    So a failover soon after a switchover is told.
+    A step explains only one timeline, so a failover shortly after a switchover is still recorded.
     """
     dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > ledger.timeline}
     for entry in ledger.entries:
@@ -95,7 +98,7 @@ def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime)
 
 
 def _is_of_creation(ledger: Ledger, at: datetime) -> bool:
-    """A clone begins a timeline of its own, before it gets its roles."""
+    """True if ``at`` is during the creation of the cluster. A clone starts a timeline before it gets its roles."""
     begun = (max((step.began for step in one.steps), default=one.began) for one in ledger.entries if one.created)
     return any(at <= last for last in begun)
 

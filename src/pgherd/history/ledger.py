@@ -1,4 +1,4 @@
-"""The record of one cluster: frozen data with times in UTC, read and written as JSON."""
+"""The history of one cluster: immutable data with times in UTC, stored as JSON."""
 
 from __future__ import annotations
 
@@ -16,43 +16,48 @@ _STOPS_WRITES = frozenset(impact for impact in Impact if impact.pauses_writes)
 
 
 class Origin(StrEnum):
-    """What an entry goes back to."""
+    """Kind of cause of an entry."""
 
     CREATION = "creation"
     MANIFEST = "manifest"
     CONFIGURATION = "configuration"
     OPERATION = "operation"
-    """Somebody asked for it by a ``PostgresOperation``."""
+    """A ``PostgresOperation`` requested it."""
     FAILOVER = "failover"
     """Patroni chose another leader by itself."""
     OBSERVATION = "observation"
-    """Nobody asked for it: something was not as wanted, and the steps say what."""
+    """The cluster drifted from the desired state. The steps give the details."""
 
 
 class Cause(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``by`` is the field manager as the API server knows it (``kubectl-edit``), ``at`` when it wrote; either may be
-    unknown. ``changes`` are without secrets; of a failover the leader before and after, where both are known."""
+    """One cause of an entry.
+
+    ``by`` is the field manager (``kubectl-edit``) and ``at`` the time of its write; either may be unknown. ``changes``
+    contains no secrets. For a failover it has the old and the new leader, if both are known.
+    """
 
     origin: Origin
     changes: tuple[Difference, ...] = ()
     by: str = ""
     at: datetime | None = None
     note: str = ""
-    """What there is to say beside the fields: the name of an operation, the reason of a failover."""
+    """Additional text, such as the name of an operation or the description of a failover."""
 
     @property
     def led_before(self) -> bool:
-        """The member that took over is the one that had led: it had stopped, and nobody else took its place."""
+        """True if the leader stopped and then became the leader again."""
         return self.origin is Origin.FAILOVER and any(change.old == change.new for change in self.changes)
 
 
 class RecordedStep(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``what`` and ``why`` are the step's own words, ``kind`` its class, ``impact`` what clients were to notice.
+    """A step in the history.
 
-    ``only`` tells a step from a later one of the same words: the uid or the start time that it was for. ``alike``: as
-    many further steps of this kind began with it. ``ended``: its effect is there; a step without it, in an entry that
-    has ended, was not done before another change came. ``seconds`` until then, and ``paused``, for how many of them
-    nobody could write: both measured, and None where nobody did. ``failed``: the first refusal.
+    * ``what``, ``why``, ``kind``, ``impact``: its description, reason, class name and expected effect on clients.
+    * ``only``: the target's uid or start time, which distinguishes steps with the same description.
+    * ``alike``: the number of further steps of this kind that started with it.
+    * ``ended``: it has taken effect. If false in a closed entry, another change came first.
+    * ``seconds``, ``paused``: its duration and its write pause; None if not measured.
+    * ``failed``: the first error.
     """
 
     what: str
@@ -69,25 +74,25 @@ class RecordedStep(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def identity(self) -> tuple[str, str]:
-        """Equal for the same step planned again."""
+        """Key that stays the same when the step is planned again."""
         return self.what, self.only
 
     @property
     def noticeable(self) -> bool:
-        """Whether clients were to notice it."""
+        """True if the step was expected to disturb clients."""
         return self.impact not in _QUIET
 
     @property
     def moves_leader(self) -> bool:
-        """Whether writes stop for a moment, or go on elsewhere."""
+        """True if the step pauses writes or moves them to another member."""
         return self.impact in _STOPS_WRITES
 
 
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     """One change from its cause to its end.
 
-    ``forecast``: what was to be done that clients notice, as it was foretold; None when nobody had asked for a change.
-    ``waiting``: what was held back when everything else was done.
+    ``forecast`` lists the predicted steps that disturb clients, and is None if the change was not requested.
+    ``waiting`` lists the changes that were still held back at the end.
     """
 
     number: int
@@ -100,27 +105,27 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def failed_over(self) -> bool:
-        """Whether Patroni chose another leader by itself meanwhile."""
+        """True if Patroni failed over during this entry."""
         return any(cause.origin is Origin.FAILOVER for cause in self.causes)
 
     @property
     def created(self) -> bool:
-        """Whether the cluster began with it, so that there were no clients yet."""
+        """True if this entry created the cluster, so there were no clients yet."""
         return any(cause.origin is Origin.CREATION for cause in self.causes)
 
     @property
     def noticed(self) -> bool:
-        """Whether clients were to notice any of it."""
+        """True if the entry has a failover or a step that disturbs clients."""
         return self.failed_over or any(step.noticeable for step in self.steps)
 
     @property
     def stopped(self) -> bool:
-        """Whether it left the cluster without members."""
+        """True if the entry left the cluster without members."""
         return any(step.impact == Impact.AWAY for step in self.steps)
 
     @property
     def paused(self) -> float | None:
-        """Seconds without writes in all steps; None when something was not measured that may have had some."""
+        """Total seconds without writes; None if a possible pause was not measured."""
         if self.failed_over:
             return None
         pauses = [step.paused for step in self.steps if step.moves_leader or step.paused is not None]
@@ -128,10 +133,10 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``entries`` are the newest ones, oldest first; the last may still go on. ``number`` is that of the next entry.
+    """The most recent ``entries``, oldest first. The last one may be open. ``number`` is the next entry's number.
 
-    ``spec`` and ``generation``: the manifest that was handled last, and ``settings`` the operator's configuration then,
-    both without values that may be secrets. ``timeline``: the last change of the leader that is known.
+    ``spec``, ``generation`` and ``settings`` are the manifest and operator configuration last reconciled, with secrets
+    redacted. ``timeline`` is the latest known timeline.
     """
 
     number: int = 1
@@ -143,5 +148,5 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def open(self) -> Entry | None:
-        """The entry that goes on."""
+        """The entry that is in progress, if any."""
         return self.entries[-1] if self.entries and self.entries[-1].ended is None else None

@@ -1,12 +1,12 @@
-"""The form in which a record is stored: one ConfigMap that is only ever patched, key by key.
+"""Storage format of the history: one ConfigMap that is patched key by key.
 
 ::
 
     data.recent               the newest entries as JSON, readable by ``kubectl get -o yaml``
     binaryData.entries-00021  twenty older entries, compressed, named by the number of the first
 
-A write carries the recent entries and, now and then, one new page; it never needs to read what is there. Pages that are
-too old are named by arithmetic and removed with the same patch.
+A write contains the recent entries and occasionally a new page. It needs no prior read: the names of expired pages are
+computed, and the same patch removes them.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from pgherd.history.ledger import Entry, Ledger
 ACID = "acid.zalan.do/v1"
 
 PAGE = 20
-"""Entries of a page."""
+"""Entries per page."""
 
 
 @dataclass(frozen=True)
 class Stored:
-    """``data`` and ``binary_data`` of a merge patch; None removes a key. ``ledger`` is what ``data`` says."""
+    """Content of a merge patch, in which None removes a key. ``ledger`` is the decoded form of ``data``."""
 
     ledger: Ledger
     data: dict[str, str]
@@ -39,7 +39,7 @@ class Stored:
 
 
 def store(ledger: Ledger, limit: int) -> Stored:
-    """Put a record into its stored form. ``limit``: entries that are kept in all."""
+    """Encode the history for storage. ``limit`` is the total number of entries to keep."""
     pages: dict[str, str | None] = {}
     first = (ledger.entries[0].number - 1) // PAGE if ledger.entries else 0
     entries = list(ledger.entries)
@@ -63,7 +63,7 @@ def history_of(cluster: str) -> str:
 def manifest_of(resource: PostgresqlResource, label: str, stored: Stored) -> dict[str, Any]:
     """The ConfigMap, owned by the resource, so that Kubernetes removes both.
 
-    It bears the label that names the cluster and none of the others that Patroni selects its own objects by.
+    It has the cluster name label, but none of the other labels by which Patroni selects its own objects.
     """
     metadata = resource.metadata
     owner = {"apiVersion": ACID, "kind": "postgresql", "name": metadata.name, "uid": metadata.uid}
@@ -82,7 +82,7 @@ def manifest_of(resource: PostgresqlResource, label: str, stored: Stored) -> dic
 
 
 def load(data: Mapping[str, str]) -> Ledger:
-    """The recent part; an empty record when there is none, or one that cannot be read (somebody edited it)."""
+    """Decode the recent entries. Missing or invalid data, as after a manual edit, gives an empty history."""
     try:
         return msgspec.json.decode(data.get(HISTORY, "{}"), type=Ledger)
     except msgspec.DecodeError:
@@ -90,7 +90,7 @@ def load(data: Mapping[str, str]) -> Ledger:
 
 
 def older(binary_data: Mapping[str, str]) -> Iterator[Entry]:
-    """All entries of the pages, oldest first. What is no page is passed over."""
+    """Yield the entries of all pages, oldest first. Other keys are ignored."""
     for name in sorted(key for key in binary_data if key.startswith(_PREFIX)):
         yield from msgspec.json.decode(zlib.decompress(base64.b64decode(binary_data[name])), type=list[Entry])
 

@@ -1,4 +1,4 @@
-"""How the record of a cluster changes with each pass: pure transitions.
+"""Pure functions that update the history of a cluster in each pass.
 
 ::
 
@@ -6,8 +6,8 @@
                     │
                     └─ planned again: the step was refused, or the operator died before it; it is not told twice
 
-A step that clients notice ends when the cluster is well again, not when its call was answered: while the plan waits, it
-goes on. Its duration is known only to an operator that has seen both ends.
+A step that disturbs clients ends when the cluster is healthy again, not when its request returns. It stays open while
+the plan waits. Its duration is known only if the same operator process saw it start and end.
 """
 
 from __future__ import annotations
@@ -25,27 +25,27 @@ from pgherd.plan.plan import Plan
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step
 
 EACH = 12
-"""Quiet steps of one kind that are named one by one; more that begin together are counted."""
+"""Number of quiet steps of one kind that are listed individually per pass. Further ones are only counted."""
 TAKEN_OVER_WITHIN = timedelta(minutes=10)
-"""An operator that died is replaced by then. The same step planned later is another one."""
+"""Time within which a crashed operator is replaced. An identical step planned later counts as a new one."""
 LATE = timedelta(minutes=2)
 """Patroni and the members report the effects of a change by then: a few of Patroni's loops."""
 LONGEST = 200
-"""Steps of an entry. A cluster that never comes to rest begins another one then, with the same causes."""
+"""Maximum steps per entry. A cluster that never converges continues in a new entry with the same causes."""
 
 
 @dataclass(frozen=True)
 class Moment:
-    """``now``, and since when this operator has led: what began earlier was seen by another one."""
+    """The current time, and the time when this operator became leader. Earlier steps belong to a predecessor."""
 
     now: datetime
     leading_since: datetime
 
 
 def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], moment: Moment) -> Ledger:
-    """Write down what a pass is about to do. With a new cause begins a new entry.
+    """Record the steps that a pass is about to take. A new cause starts a new entry.
 
-    An entry that has ended goes on if an effect of its change is reported late.
+    A closed entry is reopened if an effect of its change is reported late.
     """
     steps = recorded(plan.effects, moment.now)
     planned = frozenset(step.identity for step in steps)
@@ -76,8 +76,11 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], moment: Moment)
 
 
 def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], moment: Moment) -> bool:
-    """True if the last entry has ended too early: Patroni reports a pending restart only seconds after the change of a
-    parameter, and some parameters need a second one."""
+    """True if the steps belong to the last entry, which was closed too early.
+
+    Patroni reports a pending restart some seconds after a parameter changes, and some parameters need a second restart.
+    Reinitializing a replica is never a late effect: only a ``Rebuild`` operation plans it, and that is a new cause.
+    """
     entry = ledger.entries[-1] if ledger.entries else None
     if entry is None or entry.ended is None or moment.now - entry.ended > LATE or entry.forecast is None:
         return False
@@ -92,12 +95,12 @@ def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], moment: Mom
 
 
 def foretell(ledger: Ledger, forecast: Iterable[str]) -> Ledger:
-    """Add to the entry that has just begun what clients were to notice of it."""
+    """Attach the predicted disturbing steps to the entry that has just started."""
     return _replace_last(ledger, msgspec.structs.replace(ledger.entries[-1], forecast=tuple(forecast)))
 
 
 def rest(ledger: Ledger, waiting: Iterable[str], moment: Moment) -> Ledger:
-    """Nothing is left to do but what ``waiting`` names: the entry that goes on has ended."""
+    """Close the open entry. ``waiting`` lists the changes that are still held back."""
     entry = ledger.open
     if entry is None:
         return ledger
@@ -105,10 +108,10 @@ def rest(ledger: Ledger, waiting: Iterable[str], moment: Moment) -> Ledger:
 
 
 def rested(ledger: Ledger, since: datetime | None, moment: Moment) -> Ledger:
-    """End what another operator began, or nobody noticed, if the cluster has been as wanted ``since`` a time after it.
+    """Close the open entry if the cluster reached its desired state (at ``since``) after the last step started.
 
-    What clients notice of this operator's own steps ends when it sees the cluster well again, which is later. What an
-    operation asked for is no matter of the cluster's state: its own steps tell how far it is.
+    This applies to quiet steps and to a predecessor's steps. This operator's own disturbing steps end later, when it
+    sees the cluster healthy. Entries of operations stay open, because the cluster's state does not show their progress.
     """
     entry = ledger.open
     if entry is None or since is None or any(cause.origin is Origin.OPERATION for cause in entry.causes):
@@ -121,7 +124,7 @@ def rested(ledger: Ledger, since: datetime | None, moment: Moment) -> Ledger:
 
 
 def fail(ledger: Ledger, failures: Mapping[tuple[str, str], str]) -> Ledger:
-    """Write down the first error of each step that failed; ``failures`` is by the identity of the step."""
+    """Record the first error of each failed step. ``failures`` is keyed by step identity."""
     entry = ledger.open
     if entry is None or not failures:
         return ledger
@@ -135,7 +138,7 @@ def fail(ledger: Ledger, failures: Mapping[tuple[str, str], str]) -> Ledger:
 
 
 def pause(ledger: Ledger, number: int, measured: RecordedStep, seconds: float) -> Ledger:
-    """Write down for how long nobody could write because of a step of the entry ``number``."""
+    """Record the write pause that a step of entry ``number`` caused."""
     entries = tuple(
         msgspec.structs.replace(entry, steps=tuple(_paused(step, measured, seconds) for step in entry.steps))
         if entry.number == number
@@ -146,7 +149,7 @@ def pause(ledger: Ledger, number: int, measured: RecordedStep, seconds: float) -
 
 
 def recorded(steps: Iterable[Step], now: datetime) -> tuple[RecordedStep, ...]:
-    """Steps in their own words; many quiet ones of a kind become one."""
+    """Convert steps to history records. Many quiet steps of one kind are collapsed."""
     written: list[RecordedStep] = []
     places: dict[str, list[int]] = {}
     for step in steps:

@@ -1,4 +1,4 @@
-"""An entry in words: why something was done, what was done, and what came of it."""
+"""Describes a history entry: its causes, its steps and its outcome."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from collections.abc import Iterator
 from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
 
 SHOWN = 3
-"""Changed fields that a line has room for."""
+"""Number of changed fields that fit on one line."""
 
 
 def reason(entry: Entry) -> str:
-    """Why, in one line. What nobody asked for has the reason of its first step."""
+    """Return the causes in one line. An entry without a cause uses the reason of its first step."""
     if not entry.causes:
         return entry.steps[0].why if entry.steps else ""
     return "; ".join(_cause(cause, SHOWN) for cause in entry.causes)
 
 
 def reasons(entry: Entry) -> Iterator[str]:
-    """The same with every field, one line each."""
+    """Yield the causes with one line per changed field."""
     for cause in entry.causes:
         if cause.changes and cause.origin is not Origin.FAILOVER:
             words = "the operator's configuration" if cause.origin is Origin.CONFIGURATION else "the manifest"
@@ -30,7 +30,7 @@ def reasons(entry: Entry) -> Iterator[str]:
 
 
 def summary(entry: Entry) -> str:
-    """What was done, counted by what clients noticed."""
+    """Summarize the steps by their impact on clients."""
     noticed = Counter(step.impact for step in entry.steps if step.noticeable)
     silent = [step for step in entry.steps if not step.noticeable]
     quiet = sum(1 + step.alike for step in silent)
@@ -44,7 +44,7 @@ def summary(entry: Entry) -> str:
 
 
 def line(step: RecordedStep) -> str:
-    """What one step did, how long it took, and what came of it."""
+    """Describe one step with its duration and outcome."""
     alike = f" and {step.alike} like it" if step.alike else ""
     took = f", {step.seconds:g} s" if step.seconds is not None else ""
     stopped = f", no writes for {step.paused:g} s" if step.paused else ""
@@ -53,7 +53,7 @@ def line(step: RecordedStep) -> str:
 
 
 def outcome(entry: Entry) -> Iterator[str]:
-    """How it ended: time, pause of writes, and whether it went as foretold."""
+    """Yield the duration, the write pause and any deviations from the forecast."""
     if entry.ended is None:
         yield "it goes on"
         return
@@ -82,7 +82,7 @@ def _failover(entry: Entry) -> str:
 
 
 def deviations(entry: Entry) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Steps that clients noticed and nobody had foretold, and those that were foretold and not done."""
+    """Return the disturbing steps that were done but not forecast, and those forecast but not done."""
     done = Counter(step.what for step in entry.steps if step.noticeable)
     foretold = Counter(entry.forecast or ())
     return tuple((done - foretold).elements()), tuple((foretold - done).elements())

@@ -1,9 +1,9 @@
-"""Children that need nothing but an apply.
+"""Plans the child objects that only need a server-side apply.
 
-The planner applies a child unless two digests show that nothing would change (:mod:`pgherd.facts.fingerprint`). Both
-are known without a call: the intent digest is an annotation that the last apply wrote, and the ownership digest changes
-as soon as another program writes a field of ours. So a resync with nothing to do writes nothing, and an edit that was
-made while no operator ran is found.
+A child is applied unless two digests show that nothing would change (:mod:`pgherd.facts.fingerprint`). Neither needs an
+API request. The intent digest is an annotation from the last apply, and the ownership digest changes when another
+program writes one of our fields. An idle resync therefore writes nothing, and edits made while the operator was down
+are still detected.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ EDITED = "somebody changed a field that pgherd owns"
 
 
 def difference(current: View | None, manifest: Manifest, learned: Container[fingerprint.Learned] = ()) -> str:
-    """Why the live object must be written; empty when it is as it should be.
+    """Return why the live object must be written; empty if it is up to date.
 
     ``learned`` is :attr:`pgherd.facts.observed.Observed.learned`.
     """
@@ -38,15 +38,15 @@ def difference(current: View | None, manifest: Manifest, learned: Container[fing
     if metadata.annotations.get(fingerprint.APPLIED) != fingerprint.intent(manifest):
         return CHANGED
     if isinstance(current, SecretObject) and not fingerprint.same_data(current.data, manifest):
-        return CHANGED  # values are no part of the intent
+        return CHANGED  # the intent digest excludes Secret values
     return "" if fingerprint.is_current(metadata.annotations, metadata.ownership, manifest, learned) else EDITED
 
 
 def is_foreign(current: View) -> bool:
-    """The reference wrote it, and we have not yet, or not to the end; or it did so again since, after a way back.
+    """True if the Zalando operator wrote the object and pgherd has not completely adopted it since.
 
-    Then our annotations are still there and not true any more. Only of what stays the reference's for good, such as the
-    password in a Secret, nobody can tell when it was written: there our annotation counts.
+    After a rollback to the Zalando operator our annotations remain but are stale. They count only on objects where that
+    operator owns some fields permanently, such as a Secret's password, because its last write cannot be dated there.
     """
     metadata = current.metadata
     is_shared = isinstance(current, SecretObject | ConfigMap | Endpoints)
@@ -55,12 +55,15 @@ def is_foreign(current: View) -> bool:
 
 
 def taken_over_reason(differences: Iterable[str]) -> str:
-    """Why an object of the reference is written."""
+    """Return the reason for writing an object of the Zalando operator."""
     return f"taken over from the former operator, and different: {', '.join(differences)}"
 
 
 def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:
-    """One apply, if it is needed. :mod:`pgherd.plan.takeover` adopts what the reference wrote and is as wanted."""
+    """Apply the manifest if needed.
+
+    Matching objects of the Zalando operator are left to :mod:`pgherd.plan.takeover`.
+    """
     current = cluster.live(manifest)
     if current is not None and current.metadata.deleting:
         return
@@ -73,14 +76,14 @@ def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:
 
 
 def plan_endpoints(cluster: Cluster) -> Iterator[Step]:
-    """The master's Endpoints, where Patroni keeps its state in Endpoints and they do not exist (spec objects 6)."""
+    """Create the primary's Endpoints if Patroni stores its state in Endpoints (spec objects 6)."""
     endpoints = desired_master_endpoints(cluster.context)
     if endpoints is not None and cluster.live(endpoints) is None:
         yield from plan_apply(cluster, endpoints)
 
 
 def plan_services(cluster: Cluster) -> Iterator[Step]:
-    """Both services (spec objects 5), and what changed on the master's Endpoints."""
+    """Reconcile both Services (spec objects 5) and update the primary's Endpoints."""
     endpoints = desired_master_endpoints(cluster.context)
     if endpoints is not None and cluster.live(endpoints) is not None:
         yield from plan_apply(cluster, endpoints)
@@ -89,16 +92,16 @@ def plan_services(cluster: Cluster) -> Iterator[Step]:
 
 
 def plan_disruption(cluster: Cluster) -> Iterator[Step]:
-    """Both disruption budgets: they always exist, relaxed instead of deleted (spec objects 7)."""
+    """Reconcile both disruption budgets. They are relaxed instead of deleted (spec objects 7)."""
     yield from plan_apply(cluster, desired_primary_budget(cluster.context))
     yield from plan_apply(cluster, desired_critical_budget(cluster.context))
 
 
 def plan_adopted(cluster: Cluster) -> Iterator[Step]:
-    """Owner and inherited annotations on what Patroni makes for itself; what does not exist yet is left to it.
+    """Set the owner and inherited annotations on Patroni's objects, once Patroni has created them.
 
-    An owner that is not wanted any more has to go: Kubernetes would remove Patroni's state with the resource, also
-    where a protected deletion keeps everything else.
+    An owner reference that is no longer desired must be removed. Otherwise Kubernetes would delete Patroni's state with
+    the resource, even if delete protection keeps everything else.
     """
     for manifest in desired_adopted(cluster.context):
         current = cluster.live(manifest)
@@ -107,6 +110,6 @@ def plan_adopted(cluster: Cluster) -> Iterator[Step]:
 
 
 def _is_bare(current: View, manifest: Manifest) -> bool:
-    """Nothing of ours is on it, and nothing is wanted there."""
+    """True if pgherd has set nothing on the object and has nothing to set."""
     desired = manifest["metadata"].keys() - {"name", "namespace"}
     return not desired and not current.metadata.ownership and current.metadata.owner("postgresql") is None

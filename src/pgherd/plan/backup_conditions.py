@@ -1,4 +1,4 @@
-"""The conditions of a cluster's archive, its base backups, their proofs and its dumps."""
+"""Status conditions for WAL archiving, base backups, restore tests and logical backups."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
 Former = Mapping[str, Any]
-"""The status as it stands in the resource."""
+"""The status currently stored in the resource."""
 
 
 def archive_conditions(observed: Observed, former: Former) -> Sequence[DerivedCondition]:
-    """Nothing for a cluster whose members say nothing about an archive."""
+    """Return the Archiving and BackedUp conditions; none if the members report no archive."""
     patroni, kinds = observed.patroni, (ConditionType.ARCHIVING, ConditionType.BACKED_UP)
     if isinstance(patroni, Unknown):
         known = {condition.get("type") for condition in former.get("conditions") or ()}
@@ -34,7 +34,7 @@ def archive_conditions(observed: Observed, former: Former) -> Sequence[DerivedCo
 
 
 def _fills(observed: Observed) -> str:
-    """What fills up while nothing is archived."""
+    """Name the storage that fills up while archiving fails."""
     leader = observed.leader
     volume = data_volume(leader.member) if leader is not None else None
     if leader is not None and volume is not None and is_shared(observed, leader.name, volume):
@@ -73,7 +73,7 @@ def _backed_up(archive: Archive) -> DerivedCondition:
 
 
 def _restorable(archive: Archive) -> str:
-    """Which moments can be restored; empty for none."""
+    """Describe the range for point-in-time recovery; empty if there is none."""
     if not archive.since:
         return ""
     until = " until archiving was switched off" if archive.off else ""
@@ -82,11 +82,10 @@ def _restorable(archive: Archive) -> str:
 
 
 def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCondition]:
-    """Nothing where backups are not proved, or none was tried yet. The job succeeds only when the newest backup is
-    proved (decision 15).
+    """Return the BackupProved condition; none if restore tests are disabled or have not run yet.
 
-    What was found of an earlier backup counts until the newest one was tried. Times are text in UTC, so they compare as
-    times do.
+    The job succeeds only if it has verified the newest backup. The previous result stays until the newest backup has
+    been tested. Times are UTC strings, so they sort chronologically.
     """
     kind = ConditionType.BACKUP_PROVED
     job = observed.child("CronJob", proof_job_name(observed.key.name))
@@ -109,7 +108,7 @@ def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCond
 
 
 def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
-    """What Kubernetes says of the Jobs, whatever program they run."""
+    """Derive the Dumped condition from the CronJob's status, which works with any backup image."""
     kind = ConditionType.DUMPED
     for job in observed.children.get("CronJob", {}).values():
         if not isinstance(job, CronJob) or job.metadata.deleting:

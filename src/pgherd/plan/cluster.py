@@ -1,4 +1,4 @@
-"""What every concern of one plan reads: the facts, the context and the time."""
+"""The input of every concern: observed facts, configuration, context and the current time."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pgherd.plan.steps import Manifest
 
 @dataclass(frozen=True)
 class Cluster:
-    """``context`` is what the builders of ``desired/`` take; ``now`` is in UTC."""
+    """One cluster during one pass. ``context`` is the input of the builders in ``desired/``. ``now`` is in UTC."""
 
     observed: Observed
     config: OperatorConfiguration
@@ -34,7 +34,7 @@ class Cluster:
 
     @cached_property
     def statefulset(self) -> Manifest:
-        """The StatefulSet as it is to be in the end, with the digest of its template and the record of what is managed.
+        """The final desired StatefulSet, with its template digest and the records of managed keys and objects.
 
         Raises ManifestError when it cannot be built.
         """

@@ -1,7 +1,7 @@
-"""What a change of the operator's configuration means for one cluster: the children before and after, compared.
+"""Predicts how a new operator configuration affects one cluster, by comparing its child objects before and after.
 
-Invariant: nothing is read from the cluster, so the answer is about the change alone. What a cluster waits for already
-(a step that is held back, an edit by hand) comes on top of it; ``pgherd plan NAME`` shows that.
+Invariant: no live state is read, so the result covers this change alone. ``pgherd plan NAME`` shows other pending work,
+such as blocked steps and manual edits.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ RENAMED = (
 
 
 class Disruption(StrEnum):
-    """Ordered by how much a client notices; of several the last counts."""
+    """Effect on clients, from least to most disruptive. If several apply, the worst is reported."""
 
     NOTHING = "nothing"
     OBJECTS = "objects are written, no pod is touched"
@@ -46,9 +46,11 @@ class Disruption(StrEnum):
 
 @dataclass(frozen=True)
 class Consequence:
-    """``changes`` are places without values (``StatefulSet/a: spec.template.spec.containers.postgres.image``);
-    ``faults`` say why the cluster cannot be built with the new configuration; ``notes`` are sentences about what people
-    have to know besides."""
+    """Effect of a configuration change on one cluster.
+
+    ``changes`` lists paths without values (``StatefulSet/a: spec.template.spec.containers.postgres.image``). ``faults``
+    explains why the new configuration cannot be used for this cluster. ``notes`` has further advice.
+    """
 
     undergoes: Disruption
     changes: tuple[str, ...] = ()
@@ -87,7 +89,7 @@ def consequence(before: Context, after: Context) -> Consequence:
 
 
 def _renamed_secrets(before: Context, after: Context) -> dict[str, str]:
-    """Former name → new name of the Secrets of roles."""
+    """Map the old name of each renamed role Secret to its new name."""
     former = {secret.role: secret.name for secret in role_secrets(before)}
     return {
         former[secret.role]: secret.name
@@ -132,14 +134,14 @@ def _effect(before: Manifest | None, after: Manifest | None, *, lazy: bool) -> D
 
 
 def _without_annotations(deployment: Manifest) -> Manifest:
-    """The pod template without what running pods of a pooler take over."""
+    """Return the pod template without annotations, which are patched onto running pooler pods."""
     template = deployment["spec"]["template"]
     metadata = {key: value for key, value in template["metadata"].items() if key != "annotations"}
     return {**template, "metadata": metadata}
 
 
 def _paths(before: Any, after: Any, at: tuple[str | int, ...]) -> Iterator[str]:
-    """Where two manifests differ; members of a list are found by their name."""
+    """Yield the paths at which two manifests differ. List items are matched by name."""
     old_members, new_members = _named(before), _named(after)
     if old_members is None or new_members is None:
         if before != after:

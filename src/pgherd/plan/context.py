@@ -1,7 +1,7 @@
-"""Observed facts → what the builders of manifests take.
+"""Builds the input of the manifest builders from observed facts.
 
-The one place where a password is drawn: before planning, for each role that has no Secret under any name, so that
-planning is pure. A Secret that exists is the truth, whatever it holds (spec lifecycle 4.4).
+Passwords for roles without a Secret are generated here, before planning, so that the planner stays pure. An existing
+Secret is always authoritative (spec lifecycle 4.4).
 """
 
 from __future__ import annotations
@@ -35,10 +35,7 @@ def build_context(
     config: OperatorConfiguration,
     draw: Callable[[], Secret],
 ) -> Context:
-    """The context of one cluster.
-
-    What is wrong with a credential Secret becomes a fault of its role.
-    """
+    """Build the context of one cluster. An unusable credential Secret is reported as a problem of its role."""
     named = observed.named
     bare = Context(
         postgresql=manifest,
@@ -81,8 +78,11 @@ def build_context(
 
 
 def _pod_version(observed: Observed) -> str:
-    """After an upgrade by the reference's image that of the data, because its new members copy with the programs of
-    ``PGVERSION``. Ours ask the others (``pgherd_instance.main.cluster_version``)."""
+    """Return the value for ``PGVERSION``.
+
+    After an upgrade with Spilo it must match the data, because new members copy the data with that version's binaries.
+    pgherd's image asks the other members instead (``pgherd_instance.main.cluster_version``).
+    """
     if any(SCRIPT in instance.annotations for instance in observed.instances):
         return max(observed.pod_version, observed.server_version, key=lambda version: int(version or 0))
     return observed.pod_version
@@ -97,7 +97,7 @@ def _credential(
 
 
 def _sidecar_services(observed: Observed) -> frozenset[str]:
-    """A pooler's service that selects no pods of its own leads to the members."""
+    """Return the pooler Services that select database pods instead of pooler pods."""
     name = observed.key.name
     services = [observed.child("Service", pooler) for pooler in (f"{name}-pooler", f"{name}-pooler-repl")]
     return frozenset(

@@ -1,4 +1,4 @@
-"""What a role's Secret holds, or why it cannot be used: one such Secret holds back its own role and nothing else."""
+"""Reads the credentials of roles from their Secrets. An unusable Secret blocks only its own role."""
 
 from __future__ import annotations
 
@@ -57,8 +57,8 @@ def credential(
 ) -> Credential | Fault:
     """Return the content of the Secret, or what is wrong with it.
 
-    For a Secret that does not exist: the login of a former Secret, else that of the source of a standby cluster, else
-    a new password. Infrastructure roles are not asked here: their passwords come from the configured source.
+    If the Secret does not exist, use the login from a previous Secret, then from the standby cluster's source, and
+    finally a new password. Infrastructure roles are not handled here: their passwords come from the configuration.
     """
     unread = observed.unread_because("Secret", role_secret.namespace, role_secret.name)
     if unread:
@@ -105,9 +105,9 @@ def _renamed(role_secret: RoleSecret, former: FormerSecrets) -> Credential | Non
 
 
 def _moved(observed: Observed, role_secret: RoleSecret) -> Credential | None:
-    """The login in the Secret beside the cluster, if the role's Secret moves to another namespace.
+    """Return the login from the cluster's namespace if the role's Secret moves to another namespace.
 
-    It counts also if a person made it.
+    This includes a Secret that a user created.
     """
     former = observed.child("Secret", role_secret.name)
     if role_secret.namespace == observed.key.namespace or not isinstance(former, SecretObject):
@@ -119,7 +119,7 @@ def _moved(observed: Observed, role_secret: RoleSecret) -> Credential | None:
 
 
 def _of_source(observed: Observed, role_secret: RoleSecret) -> Credential | None:
-    """The login in the Secret of the source: a standby cluster has its roles, with their passwords."""
+    """Return the login from the source's Secret. A standby cluster replicates its source's passwords."""
     secret = observed.source_cluster.secrets.get(role_secret.role)
     password = secret.data.get("password") if secret is not None else None
     if secret is None or not password:
@@ -133,7 +133,7 @@ def _next_login(secret: SecretObject) -> NextLogin | None:
 
 
 def _owner(observed: Observed, secret: SecretObject, config: OperatorConfiguration) -> str:
-    """Another cluster to which the Secret belongs: by our annotation, or elsewhere by its label."""
+    """Name the other cluster that owns the Secret, if any: by annotation or, in another namespace, by label."""
     claimed = claimed_by(secret)
     if claimed:
         return "" if claimed == str(observed.key) else f"cluster {claimed}"

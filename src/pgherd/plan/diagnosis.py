@@ -1,4 +1,4 @@
-"""The reason why a member is not healthy, in the words of PostgreSQL, of its container or of Kubernetes."""
+"""Explains why a member is unhealthy, using messages from PostgreSQL, its container or Kubernetes."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pgherd.facts.observed import Observed
 
 
 def cause(observed: Observed, instance: Instance) -> str:
-    """Empty if none is known, which is usual while a member starts."""
+    """Return why the member is unhealthy; empty if unknown, which is normal during start-up."""
     return instance.start_failure or instance.trouble or _missing_volume(observed, instance)
 
 
@@ -29,7 +29,7 @@ def causes_of_all(observed: Observed) -> str:
 
 
 def _missing_volume(observed: Observed, instance: Instance) -> str:
-    """Kubernetes says nothing about a pod that waits for its volume to be made."""
+    """Report an unbound claim, which the pod's own status does not show."""
     name = f"pgdata-{instance.name}"
     claim = observed.claims.get(name)
     if instance.running or instance.node or claim is None or claim.spec.volume_name:

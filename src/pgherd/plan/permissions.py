@@ -1,7 +1,7 @@
-"""What an operator without some right can still do for a cluster.
+"""Blocks all planning if the operator lacks essential read permissions.
 
-Invariant: without a look at the members and their data nothing is planned, because a cluster whose pods may not be seen
-looks like one that has none. Any other missing right holds back what needs it, and nothing else.
+Invariant: nothing is planned unless pods, StatefulSets and claims can be read, because a cluster with invisible pods
+looks like a cluster without pods. Any other missing permission blocks only the concerns that need it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ NEEDED = ("Pod", "StatefulSet", "PersistentVolumeClaim")
 
 
 def without_rights(observed: Observed) -> Plan | None:
-    """The plan that says what is missing; None when everything needed can be seen."""
+    """Return a plan that reports the missing permissions; None if all essential kinds can be read."""
     blocked = tuple(
         Blocked("everything", f"{kind} objects cannot be seen: {observed.unread[kind]}", alarm=True)
         for kind in NEEDED

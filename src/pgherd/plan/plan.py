@@ -1,10 +1,10 @@
-"""A plan: what will be done to one cluster, in which order, and what holds the rest back.
+"""The planner's results: the ordered steps for one cluster, the blocked changes, and status conditions.
 
-Invariant: a plan is data. It was made from one look at the world, it is good for one run, and nothing in it needs to be
-remembered when the run is cut: the next plan is made from a new look.
+Invariant: a plan is plain data, computed from one observation and executed at most once. If execution is interrupted,
+the next plan starts from a new observation.
 
-Steps stand in sections, one per concern. Sections fail alone: when a step fails, the rest of its section and the
-sections that need it are left out, all others run (spec lifecycle 9.7, rule 4).
+Steps are grouped into one section per concern. If a step fails, the rest of its section and all dependent sections are
+skipped, and the others run (spec lifecycle 9.7, rule 4).
 """
 
 from __future__ import annotations
@@ -20,9 +20,12 @@ from pgherd.plan.steps import Step, Wait
 
 @dataclass(frozen=True)
 class Blocked:
-    """Something that is wanted and not done now: ``because`` says what holds it back, without anything that changes by
-    itself; ``seconds``: when to look again, where time alone ends it. ``alarm``: it is worth a warning event.
-    ``read_again``: what holds it back stands in the database, where nothing tells of a change."""
+    """A desired change that cannot be made now.
+
+    ``because`` gives the reason, and must not contain values that keep changing. ``seconds`` is the time until the next
+    check, if no event announces the end. ``alarm`` raises a warning event. ``read_again`` marks an obstacle inside the
+    database, which has to be polled.
+    """
 
     what: str
     because: str
@@ -36,10 +39,10 @@ class Blocked:
 
 @dataclass(frozen=True)
 class Section:
-    """The steps of one concern, and the concerns without which they make no sense.
+    """The steps of one concern, and the concerns that they depend on.
 
-    ``independent``: a step that fails does not stop those after it. ``fault``: the manifest or the configuration asks
-    for something that cannot be built; then there are no steps.
+    With ``independent``, a failed step does not stop the following ones. ``fault`` is set, and there are no steps, if
+    the concern's objects cannot be built from the manifest and the configuration.
     """
 
     concern: str
@@ -64,12 +67,12 @@ class Plan:
 
     @property
     def effects(self) -> tuple[Step, ...]:
-        """The steps that change something: a plan without any is a cluster that is as it should be."""
+        """The steps that change something. A converged cluster has none."""
         return tuple(step for step in self.steps if not isinstance(step, Wait))
 
     @property
     def faults(self) -> tuple[ManifestError, ...]:
-        """What cannot be built, by concern."""
+        """The errors of the concerns whose objects cannot be built."""
         return tuple(section.fault for section in self.sections if section.fault is not None)
 
     @property
@@ -79,19 +82,19 @@ class Plan:
 
     @property
     def read_again(self) -> bool:
-        """Whether the catalogues have to be read at the next look; else they are believed for a while."""
+        """True if the next pass must read the catalogs instead of trusting the last result."""
         return any(step.read_again for step in self.steps) or any(item.read_again for item in self.blocked)
 
     @property
     def wait(self) -> float | None:
-        """Seconds after which to look again even if no event comes; None when nothing is awaited."""
+        """Seconds until the next pass if no event arrives; None if the plan waits for nothing."""
         waits = [step.seconds for step in self.steps if isinstance(step, Wait)]
         return min([*waits, *(item.seconds for item in self.blocked if item.seconds is not None)], default=None)
 
 
 @dataclass(frozen=True)
 class DerivedCondition:
-    """One condition without its time."""
+    """A status condition without its transition time."""
 
     type: ConditionType
     status: bool | None

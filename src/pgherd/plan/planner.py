@@ -1,11 +1,11 @@
-"""Facts and wishes → plan. Pure: the same input gives the same plan.
+"""Computes a plan from the observed and the desired state. The same input always gives the same plan.
 
-The list of concerns is the whole policy, read from top to bottom: what is planned, in which order it runs, and what
-makes no sense without what. A concern is a function from the cluster to steps and blocks. One whose objects cannot be
-built from the manifest yields its fault and nothing else; those that need it are left out with it, the others go on.
+:data:`CONCERNS` lists everything that is planned, in execution order, with its dependencies. A concern is a function
+from the cluster to steps and blocked changes. If its objects cannot be built from the manifest, it reports only that
+error. The concerns that need it are skipped, and the others continue.
 
-A concern needs another one only where going on without it would cost data or the service, or write down something
-untrue. Each ``needs`` says why. What one SQL statement needs of another stands on the steps themselves
+A concern needs another only if continuing without it would lose data, cause an outage or record something false. A
+comment explains each dependency. Dependencies between SQL statements are declared on the steps
 (:mod:`pgherd.plan.databases.sql_steps`).
 """
 
@@ -57,9 +57,10 @@ from pgherd.plan.volumes.provider import plan_provider_volumes
 
 @dataclass(frozen=True)
 class Concern:
-    """``needs`` are concerns whose failure makes this one pointless or dangerous.
+    """One part of a cluster that is reconciled as a unit.
 
-    ``independent``: its steps have nothing to do with each other, so one that fails does not stop the others.
+    ``needs`` are the concerns whose failure makes this one pointless or dangerous. With ``independent``, a failed step
+    does not stop the concern's other steps.
     """
 
     name: str
@@ -68,54 +69,53 @@ class Concern:
     independent: bool = False
 
 
-# A name that others need is given where its concern stands. So a misspelt need, or one that comes later in the list,
-# is a NameError when this module is imported.
+# Dependencies are variables bound in this list, so a misspelled or forward reference is a NameError at import.
 CONCERNS = (
     finalizer := Concern("finalizer", plan_finalizer),
-    # Without its finalizer a volume could be left of it.
+    # Without the finalizer, a temporary clone could leave its volume behind.
     Concern("end of a look", plan_end_of_look, needs=(finalizer,)),
-    # What people asked for goes first: while it moves the leadership or restarts a member, nothing below does.
+    # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
     Concern("operations", plan_operations),
-    # The leadership leaves a node that goes, whatever else fails: a drain waits for it.
+    # No dependencies, because a node drain waits for this switchover.
     Concern("leaving a node", plan_departure),
-    # The service of the primary leads to one pod only, whatever else fails.
+    # No dependencies, because the primary Service must never route to two pods.
     Concern("former primaries", plan_former_primaries, independent=True),
     place := Concern("place", plan_place),
-    # It writes on pods which template they were made from; that is not true where the template may not be written.
+    # Records the template on each pod, which would be wrong if that template cannot be written.
     marks := Concern("marks", plan_marks, needs=(place,)),
-    # What is adopted counts as wanted from then on, and with another place it is not.
+    # Adopted objects count as up to date, which they are not if the discovery settings differ.
     Concern("take-over", plan_takeover, needs=(place,)),
     account := Concern("surroundings", plan_surroundings),
     Concern("version", plan_version),
     pod_secrets := Concern("secrets", plan_pod_secrets, independent=True),
     pooler_secret := Concern("pooler secret", plan_pooler_secret),
     Concern("role secrets", plan_role_secrets, independent=True),
-    # Nothing, unless PgBouncer runs beside PostgreSQL.
+    # Applies only if PgBouncer runs in the database pods.
     sidecar_users := Concern("users of sidecars", plan_sidecar_users),
-    # Pods wait for it while it is missing, so it comes before them.
+    # Before the pods, which wait for the certificate.
     Concern("certificate", plan_server_certificate),
-    # With other labels it would belong to no pod.
+    # With other labels they would match no pod.
     endpoints := Concern("endpoints", plan_endpoints, needs=(place,)),
-    # With other labels they would select nobody. A service without a selector gets no Endpoints from Kubernetes, so
-    # the master's are there first.
+    # With other labels they would select no pod. Kubernetes creates no Endpoints for a Service without a selector, so
+    # the primary's Endpoints come first.
     Concern("services", plan_services, needs=(place, endpoints), independent=True),
-    # With other labels they would protect nobody.
+    # With other labels they would protect no pod.
     Concern("disruption budgets", plan_disruption, needs=(place,), independent=True),
-    # With other labels it would keep nobody out, or everybody.
+    # With other labels it would block no traffic, or all of it.
     Concern("network policy", plan_network_policy, needs=(place,)),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
-    # - place: members that look for each other at two places lose each other.
-    # - marks, dropped annotations: only the StatefulSet that is overwritten here says what they have to write on pods.
-    # - account, Secrets, Endpoints: a pod does not start without its account and its Secrets, and Patroni does not lead
-    #   without the Endpoints in which it keeps its state. A pod that is made anew would not come back.
-    # Services, budgets and other Secrets are needed by nobody who starts.
+    # - discovery: members with different settings cannot find each other.
+    # - marks, dropped annotations: both are computed from the live StatefulSet, which is overwritten here.
+    # - account, Secrets, Endpoints: a pod needs its account and Secrets to start, and Patroni needs the Endpoints to
+    #   elect a leader. Without them, a recreated pod would not come back.
+    # Pods start without Services, budgets and the other Secrets.
     pods := Concern(
         "pods",
         plan_pods,
         needs=(place, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints),
     ),
-    # Before the claims: what is asked of AWS has their new size in it, and AWS changes a volume a few times a day.
+    # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),
     Concern("Patroni's objects", plan_adopted, independent=True),
@@ -127,30 +127,30 @@ CONCERNS = (
     Concern("restarts", plan_restarts),
     # A pod that is deleted has to come back, from the right template.
     Concern("rolling update", plan_rolling_update, needs=(pods,)),
-    # Pods are marked before the password that they started with changes; both stand in this concern.
+    # Flags the pods before it changes the password that they started with.
     Concern("pod logins", plan_pod_logins),
-    # A role waits for its Secret by itself, and a database for its owner: see the steps.
+    # The steps themselves make a role wait for its Secret, and a database for its owner.
     Concern("roles", plan_roles),
     Concern("databases", plan_databases),
     Concern("schemas", plan_schemas),
-    # Before an application can lose a right, it has those that the manifest gives it now.
+    # Before the removal, so that an application gets its new privileges before it loses old ones.
     Concern("grants", plan_grants),
     Concern("pooler lookup", plan_pooler_lookup),
     Concern("publications", plan_publications),
-    # After the owners that may inherit something. The StatefulSet records what may be removed.
+    # After the owners that objects are reassigned to. The StatefulSet records which items may be removed.
     Concern("removal", plan_removal, needs=(pods,)),
-    # A login stands in its Secret once the database lets it in, which the next pass sees.
+    # A new login is published in its Secret one pass after the database accepts it.
     Concern("rotation", plan_rotation, independent=True),
     Concern("former logins", plan_former_logins),
     Concern("former members", plan_former_members),
     Concern("personal logins", plan_personal_logins, independent=True),
     Concern("pooler pod annotations", plan_pooler_annotations, independent=True),
-    # - place: with other labels its service would select nobody.
-    # - account: its pods do not start without it.
-    # - pooler secret: the list of users would hold a password that no Secret has.
-    # What connects to the database comes after it, and goes before it.
+    # - discovery: with other labels the Service would select no pod.
+    # - account: the pods do not start without it.
+    # - pooler secret: the user list would hold a password that no Secret has.
+    # Clients of the database are created after it and removed before it.
     Concern("poolers", plan_poolers, needs=(place, account, pooler_secret)),
-    # A job without its account or the superuser's Secret does not start, and says so only when its hour comes.
+    # A job without its account or the superuser's Secret cannot start, which would show only at its scheduled time.
     Concern("logical backup", plan_logical_backup, needs=(account, pod_secrets)),
     Concern("backup proof", plan_backup_proof, needs=(account, pod_secrets)),
     Concern("event streams", plan_event_streams, independent=True),

@@ -1,7 +1,7 @@
-"""What waits until other clusters have taken over a change that no manifest asked for (:mod:`pgherd.facts.turns`).
+"""Holds back operator-wide changes until the cluster gets a rollout slot.
 
-Invariant: a cluster that waits keeps the pod template that it has. So a pod that dies meanwhile comes back as it was,
-and a configuration with which no member starts reaches a few clusters and no more.
+Invariant: a waiting cluster keeps its current pod template. A pod that dies in the meantime comes back unchanged, and a
+configuration that breaks members reaches only a few clusters.
 """
 
 from __future__ import annotations
@@ -13,22 +13,22 @@ from pgherd.plan.steps import Apply, Impact
 from pgherd.plan.windows import held_until_window
 
 UNASKED = ("restarts", "rolling update", "poolers")
-"""Concerns whose steps cost a turn where clients notice them."""
+"""Concerns whose disturbing steps need a rollout slot."""
 
 
 def held_back(cluster: Cluster, operation: WindowOperation, subject: str) -> Blocked | None:
-    """Why an operation of this kind waits, for a maintenance window or for other clusters; None when it may begin."""
+    """Block an action that must wait for a maintenance window or a rollout slot; None if it may start."""
     return held_until_window(cluster, operation, subject) or after_others(cluster, subject)
 
 
 def after_others(cluster: Cluster, subject: str) -> Blocked | None:
-    """Why this waits for other clusters; None when it does not."""
+    """Block an action that must wait for a rollout slot; None if it may start."""
     reason = cluster.observed.others_first
     return Blocked(subject, reason) if reason else None
 
 
 def needs_turn(plan: Plan) -> bool:
-    """Whether the steps cost clients their connections, now or in a later pass."""
+    """True if the plan disconnects clients, now or in a later pass."""
     return any(
         (isinstance(step, Apply) and step.changes_template)
         or (section.concern in UNASKED and step.impact not in (Impact.NONE, Impact.RELOAD))

@@ -1,8 +1,8 @@
-"""The status of a cluster: derived from one look, from the plan, and from the outcome of its steps.
+"""Derives the status of a cluster from one observation, the plan and the outcome of its steps.
 
-Invariant: the status claims only what this pass saw. The one word of the reference, ``PostgresClusterStatus``, is
-derived from the conditions; its former value is read only to tell a creation from an update, because that is what the
-word means. The same facts give the same status, so a pass in which nothing changed writes nothing.
+Invariant: the status reports only facts from this pass. The Zalando operator's ``PostgresClusterStatus`` is derived
+from the conditions. Its previous value is used only to distinguish a creation from an update. The same facts give the
+same status, so an idle pass writes nothing.
 """
 
 from __future__ import annotations
@@ -35,11 +35,11 @@ _NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, Cluster
 
 @dataclass(frozen=True)
 class StatusFacts:
-    """What the status is made from.
+    """Input of :func:`derive_status`.
 
-    ``failures`` are sentences; ``advice`` is what works otherwise than a person may think; ``unhandled`` names fields
-    of the manifest that this version does not handle; ``former`` is the status as it stands in the resource; ``wanted``
-    the number of members asked for, None when the manifest cannot be used or does not matter any more.
+    ``failures`` are error messages. ``advice`` warns about surprising behavior. ``unhandled`` names manifest fields
+    that this version ignores. ``previous`` is the stored status. ``desired`` is the number of members, or None if the
+    manifest is unusable or no longer relevant.
     """
 
     observed: Observed
@@ -56,7 +56,7 @@ class StatusFacts:
 
     @property
     def created(self) -> bool:
-        """Whether this cluster has been complete before."""
+        """True if the creation of the cluster has completed."""
         return self.word not in _NOT_CREATED
 
     @property
@@ -71,13 +71,13 @@ class StatusFacts:
 
     @property
     def updating(self) -> bool:
-        """The manifest changed, and that change has not been carried through yet."""
+        """True if a manifest change has not been fully applied yet."""
         changed = self.former.get("observedGeneration", self.generation) != self.generation
         return changed or self.word in (ClusterStatus.UPDATING, ClusterStatus.UPDATE_FAILED)
 
     @property
     def missing(self) -> int:
-        """Members that are asked for and have no pod."""
+        """Number of desired members that have no pod."""
         return max(0, (self.wanted or 0) - len(self.observed.instances))
 
     @property
@@ -108,7 +108,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
 
 
 def same(status: Mapping[str, Any], former: Mapping[str, Any]) -> bool:
-    """Whether two statuses say the same, whatever else stands in them."""
+    """True if two statuses are equal in the fields that pgherd manages."""
     return all(
         status.get(key) == former.get(key) for key in ("PostgresClusterStatus", "observedGeneration", "conditions")
     )
@@ -147,7 +147,7 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
 
 
 def _primary(observed: Observed) -> Instance | None:
-    """The member that takes writes: by Patroni, or by the labels it keeps when it cannot be asked itself."""
+    """Return the healthy primary according to Patroni, or to the role labels if Patroni is unreachable."""
     if isinstance(observed.patroni, PatroniCluster):
         leader = observed.leader
         return leader if leader is not None and leader.is_healthy else None
@@ -198,14 +198,13 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
 
 
 def _copying(facts: StatusFacts) -> str:
-    """Which members copy the first data of the cluster; empty if none does. How far they are changes too often for a
-    condition."""
+    """Name the members that are copying the initial data. Their progress changes too often for a condition."""
     names = [one.name for one in facts.observed.instances if one.member is not None and one.member.copying]
     return "" if facts.created or not names else f"{', '.join(names)} copies the data"
 
 
 def _is_standby(facts: StatusFacts, primary: Instance | None = None) -> bool:
-    """Patroni says it of the leader; while Patroni is silent the manifest does. The role label is the same in both."""
+    """True for a standby cluster, according to Patroni or else the manifest. The role label does not show it."""
     if primary is not None and primary.member is not None:
         return primary.member.role is MemberRole.STANDBY_LEADER
     manifest = facts.observed.manifest
@@ -231,7 +230,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     if waits:
         return DerivedCondition(kind, True, reason, "; ".join(dict.fromkeys(waits)))
     unhealthy = [instance.name for instance in facts.observed.instances if not instance.is_healthy]
-    # A change has been carried through when its last member is well again; one that falls ill later is no change.
+    # A change is complete once all members are healthy again. A later failure is not part of it.
     if (not facts.created or facts.updating) and (facts.missing or unhealthy):
         waiting = [*unhealthy, *([f"{facts.missing} more"] if facts.missing else [])]
         return DerivedCondition(kind, True, reason, f"waiting for {', '.join(waiting)}")
@@ -248,11 +247,11 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     sick = [
         f"{instance.name}{'' if instance.is_healthy else ' is not healthy'} ({state(facts.observed, instance)})"
         for instance in facts.observed.instances
-        # A leader on a node that is not heard holds its lock, so it lives; but nothing there can be mended or replaced.
+        # A leader on an unreachable node is alive while it holds its lock, but cannot be repaired or replaced.
         if (instance.lost or not instance.is_healthy)
         and (cause(facts.observed, instance) or not isinstance(facts.observed.patroni, Unknown))
     ]
-    # What Kubernetes says (an image that cannot be pulled) is known, whoever else does not answer.
+    # Problems that Kubernetes reports, such as a failed image pull, are known even if Patroni is unreachable.
     troubled = any(cause(facts.observed, instance) for instance in facts.observed.instances)
     if isinstance(facts.observed.patroni, Unknown) and facts.observed.instances and not troubled:
         return DerivedCondition(kind, None, Reason.UNKNOWN, f"the state of the members is {facts.observed.patroni}")
@@ -268,7 +267,7 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
 
 
 def _several_primaries(observed: Observed) -> str:
-    """That several members call themselves primary, with their names: writes to all but one of them are lost."""
+    """Report a split brain, in which the writes to all but one primary are lost; empty if there is none."""
     primaries = {instance.name for instance in observed.instances if _calls_itself_primary(instance)}
     primaries |= {instance.name for instance in former_primaries(observed)}
     return f"{' and '.join(sorted(primaries))} call themselves primary" if len(primaries) > 1 else ""
@@ -293,7 +292,7 @@ def _word(facts: StatusFacts, verdicts: Sequence[DerivedCondition]) -> ClusterSt
     if isinstance(facts.observed.manifest, Misnamed):
         return ClusterStatus.INVALID
     invalid = by_type[ConditionType.CONFIGURATION_VALID].status is False
-    # What is held back for good (an entry with an unknown owner), or until a window, keeps no cluster from running.
+    # A cluster counts as running while changes are blocked, permanently (an unknown owner) or until a window.
     verdict = by_type[ConditionType.PROGRESSING]
     held_back = verdict.reason in (Reason.BLOCKED, Reason.OTHERS_FIRST) and not any(facts.plan.steps)
     progressing = bool(verdict.status) and not held_back

@@ -1,12 +1,12 @@
-"""The steps a plan is made of: frozen data that can be printed before anything happens.
+"""The steps of a plan: immutable data that can be shown before anything is executed.
 
 Invariants, the same for every kind of step:
 
-* running it twice is the same as running it once;
-* it carries its own preconditions (uid, resource version, expected leader), so a stale plan fails and never harms;
-* it needs no memory of an earlier step: after a crash the next plan starts from what is there.
+* it is idempotent;
+* it carries its own preconditions (uid, resource version, expected leader), so a stale plan fails safely;
+* it needs no state from earlier steps, so the next plan after a crash starts from a new observation.
 
-What a step does stands here, how it is done stands in ``act/``, one executor per kind of step.
+``act/`` has one executor per kind of step. Class names appear in metrics and in the history, so they must not change.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ Manifest = dict[str, Any]
 
 
 class Impact(StrEnum):
-    """What a client of the database notices."""
+    """Effect of a step on database clients. The values are stored in the history, so they must not change."""
 
     NONE = "none"
     RELOAD = "reload"
@@ -37,24 +37,24 @@ class Impact(StrEnum):
 
     @property
     def pauses_writes(self) -> bool:
-        """Whether nobody can write meanwhile."""
+        """True if no client can write during the step."""
         return self in (Impact.STOP_WRITES, Impact.RESTART_PRIMARY, Impact.SWITCHOVER)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Step:
-    """One effect. ``reason`` answers "why": a sentence, shown by ``pgherd plan --why`` and in events."""
+    """One effect on the cluster. ``reason`` is shown by ``pgherd plan --why`` and in events."""
 
     reason: str
 
     @property
     def impact(self) -> Impact:
-        """What a client of the database notices while this step runs."""
+        """Effect on database clients while this step runs."""
         return Impact.NONE
 
     @property
     def read_again(self) -> bool:
-        """Whether the catalogues have to be read again after this step, because it changes what they hold."""
+        """True if the step changes the catalogs, so that they must be read again."""
         return False
 
     @property
@@ -63,7 +63,7 @@ class Step:
         return ""
 
     def describe(self) -> str:
-        """What the step does, in one line without secrets."""
+        """Describe the step in one line, without secrets."""
         raise NotImplementedError
 
 
@@ -85,13 +85,13 @@ class Apply(Step):
     exists: bool = False
     changes: tuple[str, ...] = ()
     takes_over: bool = False
-    """Another operator wrote it: its fields become ours first, or those that are not wanted any more would stay."""
+    """Take ownership of another operator's fields first, so that the apply removes those no longer desired."""
     ends_replicas: bool = False
-    """The StatefulSet asks for fewer members than before."""
+    """The StatefulSet is scaled down."""
     changes_template: bool = False
-    """The StatefulSet gets another pod template, for which its members are made anew later."""
+    """The StatefulSet gets a new pod template, which causes a rolling update later."""
     replaces_poolers: bool = False
-    """Pods of a connection pooler are replaced, or go."""
+    """Pods of a connection pooler are replaced or removed."""
 
     @property
     def subject(self) -> str:
@@ -114,9 +114,9 @@ class Apply(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class Adoption:
-    """One object of another operator that is as wanted.
+    """An object of another operator that already matches the desired state.
 
-    ``as_it_is``: nothing but its owner and our annotation is written, because writing it would replace pods.
+    With ``as_it_is``, only its owner and our annotation are written, because a full apply would replace pods.
     """
 
     manifest: Manifest = field(repr=False)
@@ -129,10 +129,10 @@ class Adoption:
 
 @dataclass(frozen=True, kw_only=True)
 class Adopt(Step):
-    """Make objects of another operator ours without a change that anybody notices. No pod is ended or restarted.
+    """Take ownership of another operator's objects without restarting any pod.
 
-    ``pods``, by name and uid, get ``digest`` as the mark of the template that they were made from. Each object is
-    adopted for itself, so what a crash leaves over is adopted in the next pass.
+    ``pods`` (name and uid) are annotated with the template ``digest``. Objects are adopted one by one, and after a
+    crash the next pass adopts the rest.
     """
 
     cluster: str
@@ -152,10 +152,9 @@ class Adopt(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class Delete(Step):
-    """Deletion of exactly the object that was seen: another one of the same name (other uid) stays.
+    """Delete an object, conditional on its ``uid`` and, if set, its ``resource_version``.
 
-    ``leaves``: what it owns and goes on, where people could fear for it. With ``resource_version``, only as it was
-    seen.
+    ``leaves`` names the dependents that keep running, for the description.
     """
 
     kind: str
@@ -167,7 +166,7 @@ class Delete(Step):
     destroys_data: bool = False
     leaves: str = ""
     ends_pooler: bool = False
-    """A pod of a connection pooler, or the whole of it."""
+    """The object is a pooler's pod or Deployment."""
 
     @property
     def subject(self) -> str:
@@ -185,7 +184,7 @@ class Delete(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class ForgetState(Step):
-    """Removal of what Patroni kept of an earlier cluster of this name, of which no data are left.
+    """Delete Patroni's state from an earlier cluster with this name, whose data no longer exists.
 
     ``objects``: kind, name and uid. Refused while any claim of a member exists, whatever its labels.
     """
@@ -204,9 +203,9 @@ class ForgetState(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class PatchObject(Step):
-    """A JSON merge patch of an object that somebody else owns (finalizers of the resource, a pod's annotation).
+    """A JSON merge patch of an object that pgherd does not apply, such as a pod or the cluster resource.
 
-    With ``uid``, only of the very object that was seen; with ``resource_version``, only as it was seen.
+    ``uid`` and ``resource_version`` are preconditions if they are set.
     """
 
     kind: str
@@ -228,11 +227,11 @@ class PatchObject(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class CreateSecret(Step):
-    """Creation of a credential Secret, never an overwrite: one that exists keeps its content and is only labelled.
+    """Create a credential Secret. An existing one keeps its content and is only labeled.
 
-    Passwords are drawn when a plan is made; if somebody (a person, another operator, an earlier run whose event has
-    not arrived yet) made the Secret meanwhile, its password is the truth (spec lifecycle 4.4), and the step fails with
-    a Conflict, because the rest of the plan was made with another one.
+    The password was generated for this plan. If a user, another operator or an earlier pass has created the Secret
+    since, its password wins (spec lifecycle 4.4). The step then fails with a Conflict, because the rest of the plan
+    uses the wrong password.
     """
 
     manifest: Manifest = field(repr=False)
@@ -247,9 +246,9 @@ class CreateSecret(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class DrawLogin(Step):
-    """The beginning of a rotation: a new password is drawn and written beside the present one in the role's Secret.
+    """Start a rotation: generate a password for ``login`` and store it next to the current one in the Secret.
 
-    ``login``: the name that it is for. Only in the Secret as it was seen (``resource_version``).
+    The write is conditional on ``resource_version``.
     """
 
     namespace: str
@@ -272,7 +271,7 @@ class DrawLogin(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class PublishLogin(PatchObject):
-    """The end of a rotation: the Secret names the login that the database lets in by now."""
+    """Finish a rotation: make the new login, which the database now accepts, the Secret's current one."""
 
     @property
     def read_again(self) -> bool:
@@ -301,10 +300,10 @@ class PatchDynamicConfiguration(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class RestartMember(Step):
-    """Restart of PostgreSQL in one member: while a restart is pending, as Patroni checks at that moment; or, with
-    ``started_at``, of the very postmaster that was started then.
+    """Restart PostgreSQL in one member.
 
-    ``stops_writes``: no other member may confirm commits meanwhile, and the primary may not commit alone.
+    Patroni restarts it only if a restart is still pending. With ``started_at``, the condition is instead that the
+    postmaster still has this start time. ``stops_writes`` marks the only standby in strict synchronous mode.
     """
 
     member: str
@@ -327,9 +326,9 @@ class RestartMember(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class SetSuperuserPassword(Step):
-    """Give the superuser the password of its Secret, through the socket in the primary's pod, which trusts everybody.
+    """Set the superuser's password from its Secret, through the trusted local socket in the primary's pod.
 
-    For a database that refuses the login, so that nothing else can be done there. Only in the pod that was seen (uid).
+    Used when the database rejects the operator's login. The step is conditional on the pod's uid.
     """
 
     namespace: str
@@ -349,7 +348,7 @@ class SetSuperuserPassword(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class RecreatePod(Delete):
-    """Deletion of a pod so that its StatefulSet makes it anew from the current template.
+    """Delete a pod so that its StatefulSet recreates it from the current template.
 
     ``stops_writes`` as for :class:`RestartMember`.
     """
@@ -387,7 +386,7 @@ class Wait(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class ChangeClusterRole(PatchDynamicConfiguration):
-    """The cluster becomes a standby of the host that it ``follows``, or takes writes when that is empty."""
+    """Make the cluster a standby of the host ``follows``, or promote it if that is empty."""
 
     follows: str
 
@@ -401,7 +400,7 @@ class ChangeClusterRole(PatchDynamicConfiguration):
 
 @dataclass(frozen=True, kw_only=True)
 class Switchover(Step):
-    """Hand-over of the primary role. Patroni refuses it when ``leader`` is not the leader any more."""
+    """Switch the primary to ``candidate``. Patroni refuses if ``leader`` is no longer the leader."""
 
     leader: str
     candidate: str

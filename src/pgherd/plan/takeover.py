@@ -1,13 +1,12 @@
-"""Taking over a cluster that the reference operator runs (spec objects 16.1).
+"""Takes over a cluster from the Zalando operator (spec objects 16.1).
 
-Invariant: a crash at any moment loses nothing, and a pod of a cluster that is as wanted gets an annotation and nothing
-else. So each pod is marked with what it was made from before the reference's StatefulSet is overwritten: with the
-digest of our template when the pod may stay, or with the rolling update flag when the reference itself would have
-recreated it.
+Invariant: the takeover is safe to interrupt, and the pods of an up-to-date cluster only get an annotation. Each pod is
+marked before the StatefulSet is overwritten: with our template digest if it can stay, or with the rolling update flag
+if the Zalando operator would have recreated it.
 
-All objects that are as wanted become ours in one step. Objects that differ are written by their own concerns, and the
-reason names the fields that differ; what counts as a difference is the reference's rule
-(:mod:`pgherd.plan.comparison.zalando_template`). Once an object bears our annotation, digests decide, as everywhere.
+All matching objects are adopted in one step. Other objects are written by their own concerns, with the differing fields
+as the reason. The comparison follows the Zalando operator's rules (:mod:`pgherd.plan.comparison.zalando_template`).
+Once an object has our annotation, digests are compared as usual.
 """
 
 from __future__ import annotations
@@ -62,7 +61,7 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
 
 
 def _wanted(cluster: Cluster) -> Iterator[Manifest]:
-    """All that a cluster has but the StatefulSet and what is shared, as its concerns apply it."""
+    """Yield all desired children as their concerns apply them, except the StatefulSet and shared objects."""
     ctx = cluster.context
     endpoints, job = desired_master_endpoints(ctx), desired_backup_job(ctx)
     yield from (manifest for manifest in (endpoints, job) if manifest is not None)
@@ -86,18 +85,18 @@ def _wanted(cluster: Cluster) -> Iterator[Manifest]:
 
 
 def was_taken_over(observed: Observed) -> bool:
-    """Whether another operator made the cluster: seen by what it wrote, later by our mark.
+    """True if another operator created the cluster, as its field ownership or our annotation shows.
 
-    The mark stands on two objects, of which one may be replaced while the other stays.
+    The annotation is on two objects, so it survives the replacement of either one.
     """
     views = (observed.statefulset, observed.child("Service", observed.key.name))
     return any(is_foreign(view) or TAKEN_OVER in view.metadata.annotations for view in views if view is not None)
 
 
 def plan_marks(cluster: Cluster) -> Iterator[Step]:
-    """What is written on pods before a StatefulSet without our digest is: the flag, or the digest of what is wanted.
+    """Give each pod the rolling update flag or the digest before a StatefulSet without our digest is overwritten.
 
-    A StatefulSet that is adopted as it is brings the digests of its pods along.
+    If the StatefulSet is adopted unchanged, the adoption step sets the digests instead.
     """
     current = cluster.observed.statefulset
     if (

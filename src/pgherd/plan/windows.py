@@ -1,10 +1,10 @@
-"""What waits for a maintenance window (spec lifecycle 3.9, W-20).
+"""Holds back actions until a maintenance window opens (spec lifecycle 3.9, W-20).
 
-The option ``maintenance_window_operations`` says which kinds of operations do. A person lets them all go on by an
-annotation with a time; when that time has come, the windows count again (decision 11).
+The option ``maintenance_window_operations`` lists the affected actions. A user can override the windows with an
+annotation that has an expiry time (decision 11).
 
-Nothing is remembered: what runs and what is wanted are seen in each pass, so a restart of the operator, or a status
-that could not be written, opens no window.
+Each pass compares the live and the desired state. Neither an operator restart nor a failed status update can therefore
+bypass a window.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 
 OPEN_FOR = timedelta(hours=1)
-"""How long a person who says "now" lets things go on."""
+"""Duration for which ``pgherd now`` overrides the windows."""
 
 
 def held_until_window(cluster: Cluster, operation: WindowOperation, subject: str) -> Blocked | None:
-    """Why an operation of this kind waits; None when it may begin now."""
+    """Block an action that must wait for a window; None if it may start now."""
     if operation not in cluster.config.maintenance_window_operations or _opened_by_a_person(cluster):
         return None
     if is_open(windows(cluster.context), cluster.now):
@@ -31,26 +31,25 @@ def held_until_window(cluster: Cluster, operation: WindowOperation, subject: str
 
 
 def until_window(cluster: Cluster, subject: str) -> Blocked:
-    """The same sentence until the window opens, and a look when it does."""
+    """Block an action until the next window, with a message that stays constant until then."""
     opening = next_opening(windows(cluster.context), cluster.now)
     because = f"the next maintenance window opens on {opening:%a %Y-%m-%d at %H:%M} UTC"
     return Blocked(subject, because, seconds=max(1.0, (opening - cluster.now).total_seconds()))
 
 
 def has_windows(cluster: Cluster) -> bool:
-    """Whether the cluster has any maintenance windows."""
+    """True if the cluster has maintenance windows."""
     return bool(windows(cluster.context))
 
 
 def may_interrupt(cluster: Cluster) -> bool:
-    """Whether somebody has said that the database may be away for a moment now: by a window that is open, or by the
-    annotation. A cluster without windows has said nothing."""
+    """True if an open window or the annotation allows a short outage. Having no windows does not allow one."""
     named = windows(cluster.context)
     return _opened_by_a_person(cluster) or (bool(named) and is_open(named, cluster.now))
 
 
 def with_open_window(manifest: Postgresql, until: datetime) -> Postgresql:
-    """The same manifest, with which nothing waits for a window until then."""
+    """Return the manifest with an annotation that overrides the windows until the given time."""
     annotations = {**(manifest.metadata.annotations or {}), OPEN_UNTIL: until.isoformat(timespec="seconds")}
     return manifest.model_copy(update={"metadata": manifest.metadata.model_copy(update={"annotations": annotations})})
 

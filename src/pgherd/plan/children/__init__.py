@@ -1,1 +1,1 @@
-"""Child objects beside the members: poolers, the backup job, event streams, accounts."""
+"""Child objects other than the members: poolers, backup jobs, event streams and the service account."""

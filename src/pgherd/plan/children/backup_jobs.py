@@ -1,4 +1,7 @@
-"""The job of logical backups (spec objects 10). A cluster without members gets none: there is nothing to dump."""
+"""The CronJobs for logical backups (spec objects 10) and for restore tests of base backups.
+
+They are not created while the cluster has no members, because there is nothing to back up.
+"""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from pgherd.plan.steps import Step
 
 
 def plan_event_streams(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Without the right to see such objects none is made, and that is said where the manifest has streams."""
+    """Reconcile the event streams. If the operator cannot list them, report ``spec.streams`` as blocked."""
     if reason := cluster.observed.unread.get("FabricEventStream"):
         if cluster.postgresql.spec.streams:
             yield Blocked("spec.streams", f"FabricEventStream objects cannot be seen: {reason}")

@@ -1,4 +1,4 @@
-"""The NetworkPolicy of a cluster, made, kept up and removed as ``enable_network_policies`` says."""
+"""Creates, updates or deletes a cluster's NetworkPolicy according to ``enable_network_policies``."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ KIND = "NetworkPolicy"
 
 
 def plan_network_policy(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Nothing where the option is not set: then nobody looks at policies."""
+    """Reconcile the policy. If the option is unset, policies are neither observed nor changed."""
     enabled = cluster.config.kubernetes.enable_network_policies
     policies = cluster.observed.children.get(KIND)
     if enabled is None or policies is None:

@@ -1,7 +1,7 @@
-"""Children of what was switched off: removed once all that needs them is gone (spec lifecycle 2.9).
+"""Deletes the child objects of disabled features once nothing depends on them (spec lifecycle 2.9).
 
-Invariant: only an object that has our labels and was written by pgherd or the reference goes; a stranger's object of
-the same name stays. Nothing with data is among them.
+Invariant: an object is deleted only if it has our labels and was written by pgherd or the Zalando operator. An
+unrelated object with the same name is kept. Objects that hold data are never deleted here.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
 
 
 def _former_secrets(cluster: Cluster, obsolete: Iterable[Obsolete]) -> Iterator[Obsolete]:
-    """Secrets under the former names of those that go."""
+    """Yield the copies that obsolete Secrets have under previous names."""
     labels = {child.name: child.labels for child in obsolete if child.kind == "Secret"}
     for name, secret in cluster.observed.secrets.items():
         if (present := secret.metadata.annotations.get(REPLACED_BY)) in labels:
@@ -44,7 +44,7 @@ def _former_secrets(cluster: Cluster, obsolete: Iterable[Obsolete]) -> Iterator[
 
 
 def _vanished_streams(cluster: Cluster) -> Iterator[Obsolete]:
-    """They go after their publications, of which nothing else would tell."""
+    """Yield removed streams once their publications are dropped. Until then they show that cleanup is needed."""
     if leftovers(cluster.context, cluster.observed.catalogs):
         return
     application_ids = {stream.application_id for stream in cluster.postgresql.spec.streams or ()}

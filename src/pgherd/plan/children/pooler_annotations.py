@@ -4,8 +4,8 @@ Invariant: no pooler pod is replaced for an annotation. A Deployment replaces al
 changes, so the template keeps the annotations that it has until something else in it changes. Pods that start from it
 meanwhile are patched, too.
 
-The Deployment names the annotations that its pods got from here (:data:`RECORD`). So one that is no longer wanted is
-removed, and those of others stay.
+The Deployment records the keys that pgherd set on its pods (:data:`RECORD`). These are removed when they are no longer
+desired. Annotations from other sources are kept.
 """
 
 from __future__ import annotations

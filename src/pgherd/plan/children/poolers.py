@@ -1,10 +1,10 @@
 """Connection poolers: user list, Deployment, service (spec objects 9). The Deployment replaces its pods by itself.
 
-When the manifest moves PgBouncer beside PostgreSQL or back, clients keep their way: the service moves once all pods are
-there that it leads to from then on, and only afterwards those go that it has left.
+When PgBouncer moves into the database pods or back, it stays reachable: the Service switches once all new pods are
+ready, and the old pods are removed after that.
 
-A pooler pod that carries the rolling update flag goes at once: its Deployment makes another, and clients of a pooler
-have to reconnect anyway.
+A pooler pod with the rolling update flag is deleted immediately. Its Deployment replaces it, and its clients have to
+reconnect in any case.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ LOOK_AGAIN = 10.0
 
 
 def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """A pooler whose users are not known stays as it is, and so do those of a cluster that falls asleep."""
+    """Reconcile the poolers. They stay unchanged while their users are unknown or hibernation is starting."""
     if cluster.postgresql.spec.hibernated and cluster.observed.instances:
         yield Wait(reason="poolers end after the last member", seconds=LOOK_AGAIN)
         return
@@ -62,7 +62,7 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _missing_pods(cluster: Cluster, role: ServiceRole) -> str:
-    """What a service that has clients waits for before it leads them elsewhere; empty when it stays, or may move."""
+    """Return why the Service cannot switch to its new pods yet; empty if it can or does not need to."""
     ctx, name = cluster.context, pooler_name(cluster.context, role)
     beside = runs_beside_postgresql(ctx)
     if cluster.observed.child("Service", name) is None or beside == (name in ctx.sidecar_services):

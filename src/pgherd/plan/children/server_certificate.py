@@ -1,6 +1,6 @@
-"""The certificate that pgherd makes for a cluster, and makes anew long before it expires.
+"""Issues a cluster's server certificate and renews it well before it expires.
 
-Pods read a changed Secret within a minute and take the certificate over without a restart.
+Pods pick up the changed Secret within a minute and load the certificate without a restart.
 """
 
 from __future__ import annotations
@@ -22,13 +22,15 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, Step
 
 RENEWED = timedelta(days=60)
-"""After its making. It is valid for a month longer, in which a person can find out why that does not happen."""
+"""Age at which a certificate is renewed. It stays valid for another month, which leaves time to fix a failure."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class MakeCertificate(Step):
-    """A new pair of key and certificate for these ``hosts``, signed by the cluster's authority, which is made if it is
-    missing. Both manifests are without their content. ``exists``: there is one of ours, which is replaced."""
+    """Issue a key and a certificate for ``hosts``, signed by the cluster's CA. A missing CA is created.
+
+    Neither manifest has content. ``exists`` is true if an earlier certificate from pgherd is replaced.
+    """
 
     secret: Manifest = field(repr=False)
     authority: Manifest = field(repr=False)

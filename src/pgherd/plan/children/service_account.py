@@ -1,7 +1,7 @@
 """The service account of the pods and its role binding: one pair per namespace, shared by all clusters in it.
 
-Made when missing, never changed, never deleted, without labels and owners (spec objects 11): a person may have put
-image pull secrets or cloud annotations there.
+They are created if missing, without labels or owners (spec objects 11). They are never updated or deleted, because
+users may have added image pull secrets or cloud annotations.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ SHARED_KINDS = ("ServiceAccount", "RoleBinding")
 
 
 def plan_surroundings(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """What may not be read may well be there: pods are made, and would say if it were not."""
+    """Create missing objects. One that cannot be read may still exist, so it does not block the pods."""
     for manifest in desired_shared(cluster.context):
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         if reason := cluster.observed.unread.get(kind):

@@ -1,1 +1,1 @@
-"""Whether an object that exists is as it is wanted: ours by digests, the former operator's field by field."""
+"""Compares live and desired objects: pgherd's own by digest, the Zalando operator's field by field."""

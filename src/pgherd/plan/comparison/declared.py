@@ -1,10 +1,10 @@
-"""The record of the roles, databases and privileges that manifests have named: what left one can then be removed here.
+"""Records the roles, databases and privileges that manifests have declared, so that they can be removed later.
 
-Invariant: something is in the record before the operator acts on it, and leaves the record only after it is gone. A
-role that belongs to the configuration or to a team by now leaves it, too, so nobody is dropped because one of these
-cannot be read for a moment. The record is an annotation of the StatefulSet, like that of Patroni's keys
-(:mod:`pgherd.plan.comparison.managed_keys`). Nobody who can only log in to the database can write there: a comment or a
-table inside the database would let the owner of a role have other roles dropped.
+Invariant: an item is recorded before the operator acts on it, and stays recorded until it is gone. A role that now
+belongs to the configuration or to a team also leaves the record, so it is not dropped if these are briefly unreadable.
+
+The record is an annotation on the StatefulSet, like :mod:`pgherd.plan.comparison.managed_keys`. Database users cannot
+write there. A comment or table in the database would let one role's owner get other roles dropped.
 """
 
 from __future__ import annotations
@@ -27,9 +27,10 @@ DECLARED = "pgherd.io/declared"
 
 
 def declared(view: View | None) -> Declared:
-    """The record; one that cannot be read counts as empty, so that nothing foreign is touched.
+    """Read the record. An invalid record counts as empty, so that unmanaged objects are never touched.
 
-    So does one that the reference has written around since: what left the manifest under it was to stay.
+    It also counts as empty if the Zalando operator has written the StatefulSet since. That operator keeps whatever is
+    removed from the manifest.
     """
     text = view.metadata.annotations.get(DECLARED, "") if view is not None and not view.metadata.adoptable else ""
     try:
@@ -41,7 +42,7 @@ def declared(view: View | None) -> Declared:
 
 
 def with_declared(observed: Observed, ctx: Context, manifest: Manifest) -> Manifest:
-    """The StatefulSet with the record of today: what is named, and what was and is not known to be gone yet."""
+    """Annotate the StatefulSet with the declared items, and with removed items that may still exist."""
     record = _record(ctx, observed.catalogs if isinstance(observed.catalogs, Catalogs) else None)
     if not record:
         return manifest
@@ -70,7 +71,7 @@ def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
 
 
 def is_gone(ctx: Context, catalogs: Catalogs, grant: Grant) -> bool:
-    """Whether nothing is left to take away of a privilege that is not listed any more."""
+    """True if nothing remains to be revoked for a privilege that is no longer listed."""
     if grant not in left_grants(ctx) or grant.database not in catalogs.databases:
         return True
     contents = catalogs.contents.get(grant.database)

@@ -1,7 +1,7 @@
-"""Parameters of PostgreSQL that an existing cluster does not take over, because its servers would not start with them.
+"""Holds back parameter values with which the servers of an existing cluster would not start.
 
-Invariant: the rest of the manifest counts. A held parameter keeps the value that the cluster has, or stays absent, so
-neither the pods nor Patroni's configuration change for it, and a cluster that runs with such a value goes on.
+Invariant: the rest of the manifest still applies. A held parameter keeps its current value or stays unset, so it
+changes neither the pods nor Patroni's configuration. A cluster that already runs with such a value keeps it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ KEPT = "the cluster keeps its present value"
 
 
 def with_held_parameters(observed: Observed, ctx: Context) -> Context:
-    """The same context with the present values of all parameters that cannot be used."""
+    """Return the context with each unusable parameter reset to its current value."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
     present = present_parameters(observed)
     if not written or present is None:
@@ -41,7 +41,7 @@ def with_held_parameters(observed: Observed, ctx: Context) -> Context:
 
 
 def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
-    """By name, as the manifest writes it."""
+    """Return the problems by parameter name, spelled as in the manifest."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
     faults = {
         name: Fault(f"{PARAMETERS}.{name}", f"is refused by PostgreSQL: {reason}", KEPT, shown(written[name]))

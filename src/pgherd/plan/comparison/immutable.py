@@ -1,4 +1,4 @@
-"""What Kubernetes does not change in a StatefulSet that exists."""
+"""Compares the immutable fields of a StatefulSet."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def immutable_difference(current: StatefulSet, manifest: Manifest) -> str:
 
 
 def _claim(template: Mapping[str, Any]) -> Mapping[str, Any]:
-    """What decides about a claim: without what the server adds, sizes as numbers (spec objects Q24)."""
+    """Normalize a claim template: omit server defaults and parse the size (spec objects Q24)."""
     metadata, spec = template["metadata"], template["spec"]
     return {
         "name": metadata["name"],
@@ -42,9 +42,9 @@ def _claim(template: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def with_live_claim_labels(current: StatefulSet, manifest: Manifest) -> Manifest:
-    """The manifest with the claim templates' labels as they are: they matter to nobody, and cannot be changed in place.
+    """Return the manifest with the live labels of its claim templates, which are immutable and have no effect.
 
-    The reference does not compare them either (spec objects 14.1); a changed team would replace the StatefulSet.
+    Otherwise a new team would replace the StatefulSet. The Zalando operator also ignores them (spec objects 14.1).
     """
     spec = manifest["spec"]
     present = msgspec.json.decode(current.spec.volume_claim_templates)

@@ -1,9 +1,8 @@
-"""Which keys of Patroni's configuration came from the manifest: a durable record, so that removing one there removes it
-here (spec lifecycle W-14).
+"""Records which keys of Patroni's configuration came from the manifest, so that they can be removed later.
 
-Invariant: a key is in the record before it is in Patroni, and leaves the record only after it has left Patroni. The
-record is an annotation of the StatefulSet, which is written before Patroni is told; so a crash at any moment leaves a
-record that names at least everything of ours. What is not in it was set by somebody else, and stays.
+Invariant: a key is recorded before it is set in Patroni, and stays recorded until Patroni no longer has it. The record
+is an annotation on the StatefulSet, which is written first. After a crash it therefore still lists every key that
+pgherd set. Other keys were set by users and are kept (spec lifecycle W-14).
 """
 
 from __future__ import annotations
@@ -23,9 +22,10 @@ MANAGED = "pgherd.io/managed"
 
 
 def recorded(view: View | None) -> Keys:
-    """The keys in the record; a record that cannot be read counts as empty, so that nothing foreign is touched.
+    """Read the record. An invalid record counts as empty, so that unmanaged keys are never touched.
 
-    So does one that the reference has written around since: it resets no parameter that leaves the manifest.
+    It also counts as empty if the Zalando operator has written the StatefulSet since. That operator does not reset
+    parameters that are removed from the manifest.
     """
     text = view.metadata.annotations.get(MANAGED, "") if view is not None and not view.metadata.adoptable else ""
     try:
@@ -37,12 +37,12 @@ def recorded(view: View | None) -> Keys:
 
 
 def dropped_keys(observed: Observed, ctx: Context) -> Keys:
-    """Those that an earlier manifest had and this one has not."""
+    """Return the keys that were removed from the manifest."""
     return recorded(observed.statefulset) - managed_keys(ctx)
 
 
 def with_record(observed: Observed, ctx: Context, manifest: Manifest) -> Manifest:
-    """The StatefulSet with the record of today: what is wanted, and what was and is not gone from Patroni yet."""
+    """Annotate the StatefulSet with the desired keys, and with removed keys that Patroni may still have."""
     dropped, patroni = dropped_keys(observed, ctx), observed.patroni
     if dropped and isinstance(patroni, PatroniCluster) and not isinstance(patroni.dynamic, Unknown) and patroni.dynamic:
         dropped = unsettled_keys(ctx, patroni.dynamic, dropped)
@@ -50,7 +50,7 @@ def with_record(observed: Observed, ctx: Context, manifest: Manifest) -> Manifes
 
 
 def written(manifest: Manifest, keys: Keys) -> Manifest:
-    """The manifest with a record."""
+    """Return the manifest with ``keys`` as its record."""
     if not keys:
         return manifest
     parts = {"parameters": keys.parameters, "settings": keys.settings, "slots": keys.slots}

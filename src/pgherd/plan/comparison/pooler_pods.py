@@ -1,8 +1,6 @@
-"""Whether writing a pooler's Deployment costs its clients their connections: Kubernetes replaces pods whose template
-changed, and ends those that are too many.
+"""Decides whether an update of a pooler's Deployment disconnects clients, by replacing pods or scaling down.
 
-What the API server fills in does not count. In doubt the answer is yes: who was told of a cut that did not come loses
-nothing.
+Defaults added by the API server are ignored. If in doubt, the answer is yes, because a needless warning is harmless.
 """
 
 from __future__ import annotations
@@ -16,7 +14,7 @@ from pgherd.plan.steps import Manifest
 
 
 def replaces_pods(current: Deployment, manifest: Manifest) -> bool:
-    """``manifest`` is the Deployment as it will be written over ``current``."""
+    """True if writing ``manifest`` over ``current`` stops any pod."""
     return manifest["spec"]["replicas"] < current.spec.replicas or changes_template(current, manifest)
 
 
@@ -27,7 +25,7 @@ def changes_template(current: Deployment, manifest: Manifest) -> bool:
 
 
 def _rest(template: Fields) -> Any:
-    """What a database pod takes over without being replaced, or what :func:`roll_reasons` leaves out."""
+    """Return the fields that :func:`roll_reasons` ignores but for which a Deployment replaces its pods."""
     spec = template.get("spec") or {}
     resources = [container.get("resources") or {} for container in spec.get("containers") or ()]
     return (

@@ -1,6 +1,6 @@
-"""Publications of change data capture as they are, against those that streams want.
+"""Compares existing publications with those that ``spec.streams`` needs.
 
-What needs a publication (its slot, the object for the other operator) comes after it and goes after it.
+A stream's slot and its FabricEventStream are created after the publication, and also deleted after it.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from pgherd.facts.unknown import Unknown
 
 
 def is_published(ctx: Context, catalogs: Catalogs | Unknown, database: str, name: str) -> bool:
-    """The publication is known to be there."""
+    """True if the publication is known to exist."""
     if not ctx.event_streams_installed or ctx.config.debug.enable_database_access is False:
         return False
     if isinstance(catalogs, Catalogs):
         contents = catalogs.contents.get(database)
         return isinstance(contents, Contents) and name in contents.publications
-    # Not asked because everything was as wanted at the last look.
+    # The catalogs are skipped only if they were up to date at the last observation.
     return catalogs is NOT_ASKED
 
 
 def in_order(ctx: Context, catalogs: Catalogs | Unknown, database: str, name: str) -> bool:
-    """The publication is there, and so are all tables that it is to have."""
+    """True if the publication and all of its tables exist."""
     contents = catalogs.contents.get(database) if isinstance(catalogs, Catalogs) else None
     tables = (wanted_publications(ctx) or {}).get(database, {}).get(name, frozenset())
     complete = not isinstance(contents, Contents) or tables.isdisjoint(contents.missing)
@@ -33,7 +33,7 @@ def in_order(ctx: Context, catalogs: Catalogs | Unknown, database: str, name: st
 
 
 def leftovers(ctx: Context, catalogs: Catalogs | Unknown) -> frozenset[str] | Unknown:
-    """Publications that no stream asks for and that are still there."""
+    """Return the existing publications that no stream needs."""
     publications = wanted_publications(ctx)
     if publications is None or catalogs is NOT_ASKED:
         return frozenset()

@@ -1,17 +1,16 @@
-"""What only a new pod can take over: the digest of a pod template.
+"""Computes the digest of a pod template, which covers every field that only a new pod can apply.
 
-Invariant: two templates have the same digest exactly when a pod of the one need not be recreated for the other. So left
-out are
+Invariant: two templates have the same digest exactly if changing one to the other needs no new pod. The digest omits:
 
-* annotations, which are patched onto living pods (spec lifecycle 3.1);
-* images, which are compared with the pod's own, because lazy upgrades exempt them (spec lifecycle 3.10);
-* the value of ``PGVERSION``, which counts for a pod without data only;
-* ``bootstrap.dcs`` inside ``SPILO_CONFIGURATION``, which reaches a living cluster through Patroni (spec lifecycle 3.1);
-* where a standby cluster begins to stream from, which also reaches a living one through Patroni;
-* the order of variables and mounts, and the spelling of quantities.
+* annotations, which are patched onto running pods (spec lifecycle 3.1);
+* images, which are compared per pod because lazy upgrades exempt them (spec lifecycle 3.10);
+* the value of ``PGVERSION``, which only affects a pod without data;
+* ``bootstrap.dcs`` in ``SPILO_CONFIGURATION``, which Patroni applies to a running cluster (spec lifecycle 3.1);
+* the source of a standby cluster, which Patroni also applies;
+* the order of variables and mounts, and the notation of quantities.
 
-The digest stands in the template as an annotation, so every pod says by itself from which template it was made, and no
-revision of anybody has to be remembered.
+The digest is an annotation in the template. Each pod therefore identifies its own template, and no revision history is
+needed.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ def template_digest(template: Manifest) -> str:
 
 
 def with_digest(statefulset: Manifest) -> Manifest:
-    """The same StatefulSet whose pods say from which template they were made."""
+    """Return the StatefulSet with the digest as an annotation of its pod template."""
     template = statefulset["spec"]["template"]
     metadata = template["metadata"]
     annotations = {**metadata.get("annotations", {}), TEMPLATE_DIGEST: template_digest(template)}
@@ -53,9 +52,9 @@ def with_digest(statefulset: Manifest) -> Manifest:
 
 
 def with_change(current: StatefulSet, statefulset: Manifest, *, lazy: bool) -> Manifest:
-    """The wanted StatefulSet, which says in an annotation what changed last in its template.
+    """Annotate the desired StatefulSet with the latest change to its template.
 
-    So a pod that is made anew some passes later can tell why. ``lazy`` is the option ``enable_lazy_spilo_upgrade``.
+    Later passes give this as the reason for recreating a pod. ``lazy`` is the option ``enable_lazy_spilo_upgrade``.
     """
     template = fields(current.spec.template)
     if template_of({"spec": {"template": template}}) == template_of(statefulset):
@@ -69,10 +68,9 @@ def with_change(current: StatefulSet, statefulset: Manifest, *, lazy: bool) -> M
 
 
 def is_written(current: StatefulSet, statefulset: Manifest) -> bool:
-    """Whether a pod that is made now is made from the wanted template: it is stored, and its controller has seen it.
+    """True if the desired template is stored and the StatefulSet controller has observed it.
 
-    A pod that goes before that may come back from the old template, or, while the StatefulSet is being replaced, not
-    at all.
+    A pod deleted earlier may come back with the old template, or not at all while the StatefulSet is being replaced.
     """
     if current.metadata.deleting or current.status.observed_generation < current.metadata.generation:
         return False
@@ -80,7 +78,7 @@ def is_written(current: StatefulSet, statefulset: Manifest) -> bool:
 
 
 def is_new_template(current: StatefulSet, statefulset: Manifest) -> bool:
-    """Whether a pod of the wanted template is another one than of the stored template."""
+    """True if the desired and the stored template differ in digest or images."""
     stored = {"spec": {"template": fields(current.spec.template)}}
     return template_of(stored) != template_of(statefulset) or images(stored) != images(statefulset)
 

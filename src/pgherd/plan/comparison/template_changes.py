@@ -1,4 +1,4 @@
-"""Names of the parts in which the wanted pod template differs from the stored one: why pods are recreated.
+"""Names the fields in which the desired pod template differs from the stored one, to explain a rolling update.
 
 The names come from the templates themselves, so a new field needs no entry here. The API server adds defaults to what
 it stores. A field that only the stored template has counts as removed, unless it has such a default. Values are not
@@ -43,7 +43,7 @@ _COPIED = frozenset({"imagePullPolicy", "serviceAccount"})
 
 
 def template_changes(stored: Fields, wanted: Fields, *, lazy: bool) -> tuple[str, ...]:
-    """For example ``schedulerName`` and ``container postgres: env LANG``.
+    """Return the changed fields, such as ``schedulerName`` and ``container postgres: env LANG``.
 
     ``lazy`` is the option ``enable_lazy_spilo_upgrade``: then images do not count.
     """
@@ -67,7 +67,7 @@ def _changes(stored: Fields, wanted: Fields, *, lazy: bool) -> Iterator[str]:
 
 
 def _items(name: str, before: Any, after: Any) -> Iterator[str]:
-    """The items of a list by name, where all have one, else the list."""
+    """Name the changed field. For a list of named items, also name the items that changed."""
     lists = [items if isinstance(items, list) else [] for items in (before, after)]
     if not all(isinstance(one, Mapping) and "name" in one for items in lists for one in items) or not any(lists):
         yield name
@@ -106,7 +106,7 @@ def _changed_keys(before: Fields, after: Fields, *, without: Sequence[str] = ())
 
 
 def _differ(before: Any, after: Any) -> bool:
-    """The order of lists does not count."""
+    """True if the values differ, ignoring the order of lists."""
     if isinstance(before, Mapping) and isinstance(after, Mapping):
         return any(_changed_keys(before, after))
     if isinstance(before, list | tuple) and isinstance(after, list | tuple):

@@ -1,8 +1,8 @@
-"""Children of another operator against ours, by kind: what counts as a difference (spec objects 5.5, 7, 8.3, 9.6,
-10, 13, 14.1; spec lifecycle 2.5).
+"""Compares the Zalando operator's child objects with the desired ones, once, at takeover.
 
-Like :mod:`pgherd.plan.comparison.zalando_template` used once, at the take-over. Foreign annotations do not count (spec
-objects Q8), labels only where the reference looks at them. Reasons name fields, never values.
+Annotations from other sources are ignored (spec objects Q8). Labels count only where the Zalando operator compares
+them. Results name fields, never values. The rules depend on the kind (spec objects 5.5, 7, 8.3, 9.6, 10, 13, 14.1;
+spec lifecycle 2.5).
 """
 
 from __future__ import annotations
@@ -22,9 +22,10 @@ from pgherd.plan.steps import Manifest
 
 
 def child_differences(current: View, manifest: Manifest) -> tuple[str, ...]:
-    """Names of the fields that differ and count; empty when the object may be taken over without a change.
+    """Return the relevant fields that differ; empty if the object can be adopted unchanged.
 
-    The pod template of a StatefulSet is not looked at but for its annotations and the number of its volumes.
+    In a StatefulSet's pod template, only annotations and the number of volumes are compared here. For the rest, see
+    :mod:`pgherd.plan.comparison.zalando_template`.
     """
     differences = [*_metadata(current, manifest["metadata"])]
     compare = _BY_KIND.get(type(current))
@@ -98,9 +99,10 @@ def _secret(current: SecretObject, manifest: Manifest) -> Iterator[str]:
 
 
 def _deployment(current: Deployment, manifest: Manifest) -> Iterator[str]:
-    """Only what makes the reference write: all else would replace pooler pods for nothing (9.6).
+    """Compare the fields that the Zalando operator compares. Others would replace pooler pods needlessly (9.6).
 
-    And what it never writes: capabilities, by which a manifest's wish for restricted pods is seen.
+    Capabilities are compared too. That operator never sets them, and they show that the manifest requests restricted
+    pods.
     """
     spec, template = manifest["spec"], fields(current.spec.template)
     if current.spec.replicas != spec["replicas"]:

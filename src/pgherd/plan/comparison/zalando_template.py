@@ -1,11 +1,11 @@
-"""Compares the pod template that another operator wrote with ours: may its pods stay? (spec objects 0.2, 14.1, 14.2)
+"""Decides at takeover whether the Zalando operator's pods can keep running (spec objects 0.2, 14.1, 14.2).
 
-The planner uses this once, at the take-over of a cluster; later it compares digests. Invariant: there is a reason
-exactly where the reference itself would recreate the pod. Every other difference is written without touching a pod.
-What the API server fills in or leaves out (a false ``readOnly``, the zeros of a probe), the order of lists that have
-none, the spelling of quantities and ``bootstrap.dcs`` do not count.
+Invariant: a pod is recreated exactly if the Zalando operator would recreate it. That is why the fields are listed
+explicitly. Any other difference is written without a restart. After the takeover, the planner compares digests.
 
-Reasons name the place, never a value: environment variables may hold credentials.
+The comparison ignores values that the API server adds or omits (a false ``readOnly``, zeros in a probe), the order of
+unordered lists, the notation of quantities and ``bootstrap.dcs``. Reasons name fields, never values, because
+environment variables may hold credentials.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold":
 
 
 def roll_reasons(current: Fields, desired: Fields, *, lazy: bool) -> tuple[str, ...]:
-    """Why pods of the ``current`` template must be made anew from the ``desired`` one; empty when they may stay.
+    """Return why pods of the ``current`` template must be recreated; empty if they can keep running.
 
     Both are pod templates; ``lazy`` is the option ``enable_lazy_spilo_upgrade``: then images do not count.
     """
@@ -56,7 +56,7 @@ def _labels(template: Fields) -> Fields:
 
 
 def container_differences(current: Fields, desired: Fields, *, lazy: bool) -> Iterator[str]:
-    """Names of the parts in which two containers differ, and which count (14.2)."""
+    """Yield the relevant fields in which two containers differ (14.2)."""
     if current.get("name") != desired.get("name"):
         yield "name"
     if not lazy and current.get("image") != desired.get("image"):
@@ -68,7 +68,7 @@ def container_differences(current: Fields, desired: Fields, *, lazy: bool) -> It
 
 
 def _environment(current: Sequence[Fields], desired: Sequence[Fields]) -> Iterator[str]:
-    """Of a name that is there twice the last counts, as in the container (spec objects Q14)."""
+    """Yield changed variables. For a duplicate name the last entry wins, as in the container (spec objects Q14)."""
     current_variables, desired_variables = (
         {entry["name"]: entry for entry in entries} for entries in (current, desired)
     )
@@ -97,7 +97,7 @@ def _value(entry: Fields) -> Any:
 
 
 def without_dcs(text: str) -> Any:
-    """``SPILO_CONFIGURATION`` without what reaches a living cluster through Patroni; text that cannot be read as is."""
+    """Parse ``SPILO_CONFIGURATION`` and omit ``bootstrap.dcs``. Invalid text is returned unchanged."""
     try:
         configuration = json.loads(text)
         bootstrap = {key: value for key, value in configuration.get("bootstrap", {}).items() if key != "dcs"}
@@ -116,7 +116,7 @@ def _port(port: Fields) -> tuple[int, str, int, str, str]:
 
 
 def _resources(current: Any, desired: Any) -> bool:
-    """Limits alone do not count, as with the reference: "no requests" is compared with "no requests" only."""
+    """True if the resources differ. As in the Zalando operator, limits are ignored if there are no requests."""
     current_resources, desired_resources = current or {}, desired or {}
     if not current_resources.get("requests") or not desired_resources.get("requests"):
         return bool(current_resources.get("requests")) != bool(desired_resources.get("requests"))
@@ -126,7 +126,7 @@ def _resources(current: Any, desired: Any) -> bool:
 
 
 def amounts(quantities: Any) -> Fields:
-    """Quantities as numbers."""
+    """Parse quantities into numbers."""
     return {name: parse(str(amount)) for name, amount in (quantities or {}).items()}
 
 
@@ -170,7 +170,7 @@ _CHECKS: Mapping[str, Callable[[Any, Any], bool]] = {
 
 
 def cleaned(value: Any) -> Any:
-    """Without what is empty: nothing, ``[]``, ``{}`` and ``""`` say the same. ``None`` when nothing is left."""
+    """Recursively drop empty values (None, ``[]``, ``{}`` and ``""``). Return None if nothing is left."""
     if isinstance(value, Mapping):
         kept_members = {key: kept for key, member in value.items() if (kept := cleaned(member)) is not None}
         return kept_members or None
@@ -180,7 +180,7 @@ def cleaned(value: Any) -> Any:
 
 
 def unordered(value: Any) -> Any:
-    """The same, and the order of lists does not count."""
+    """Drop empty values like :func:`cleaned`, and sort all lists."""
     if isinstance(value, Mapping):
         kept_members = {key: kept for key, member in value.items() if (kept := unordered(member)) is not None}
         return kept_members or None

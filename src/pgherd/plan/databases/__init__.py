@@ -1,1 +1,1 @@
-"""Secrets, roles, databases and what is inside them, as SQL steps and Secrets."""
+"""Plans Secrets, roles, databases and the objects inside databases."""

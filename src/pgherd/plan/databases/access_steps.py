@@ -1,7 +1,7 @@
-"""Steps that give and take privileges, and that remove what left the manifest. Executed by :mod:`pgherd.act.access`.
+"""Steps that grant and revoke privileges and remove databases. Executed by :mod:`pgherd.act.access`.
 
-These are the only steps of the planner that take something away from people. Each needs a word of the manifest for it,
-and what it removes was in a manifest before (:mod:`pgherd.plan.comparison.declared`).
+These steps can take access or data away from users. Each one requires an explicit setting in the manifest, and only
+removes items that a manifest declared earlier (:mod:`pgherd.plan.comparison.declared`).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pgherd.plan.steps import Impact
 class PrivilegeStep(ContentStep):
     """Privileges of one role: on the database, on a schema (no ``name``), or on tables.
 
-    ``creators``: the same by default on what these roles make later.
+    The step also changes the default privileges on future objects of the roles in ``creators``.
     """
 
     role: str
@@ -34,7 +34,7 @@ class PrivilegeStep(ContentStep):
 
     @property
     def place(self) -> str:
-        """What the privileges are on, for people."""
+        """Description of the object that the privileges apply to."""
         if not self.schema:
             return f"database/{self.database}"
         if not self.name:
@@ -54,7 +54,7 @@ class GrantPrivileges(PrivilegeStep):
 
 @dataclass(frozen=True, kw_only=True)
 class RevokePrivileges(PrivilegeStep):
-    """``REVOKE``. On the tables in ``keeps`` the role has the privileges again at the end of the transaction."""
+    """``REVOKE``. The same transaction grants the privileges again on the tables in ``keeps``."""
 
     keeps: tuple[str, ...] = ()
 
@@ -65,9 +65,9 @@ class RevokePrivileges(PrivilegeStep):
 
 @dataclass(frozen=True, kw_only=True)
 class DropPrivileges(RoleStep):
-    """``DROP OWNED`` for a role that owns nothing in the database: what it may do there, it may do no more.
+    """``DROP OWNED`` for a role that owns nothing in the database, which revokes all of its privileges there.
 
-    It is taken back when anything else than privileges would go.
+    The transaction is rolled back if it would drop anything other than privileges.
     """
 
     database: str
@@ -82,7 +82,7 @@ class DropPrivileges(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class WholeDatabaseStep(SqlStep):
-    """Something about a database that is there."""
+    """Base class of steps on an existing database."""
 
     database: str
 
@@ -93,7 +93,7 @@ class WholeDatabaseStep(SqlStep):
 
 @dataclass(frozen=True, kw_only=True)
 class CloseDatabase(WholeDatabaseStep):
-    """``ALLOW_CONNECTIONS false``: sessions that are there go on, nobody else comes in."""
+    """``ALLOW_CONNECTIONS false``. Existing sessions continue."""
 
     def describe(self) -> str:
         return f"let nobody connect to {self.subject} any more; its data stay"
@@ -109,7 +109,7 @@ class OpenDatabase(WholeDatabaseStep):
 
 @dataclass(frozen=True, kw_only=True)
 class DropDatabase(WholeDatabaseStep):
-    """``DROP DATABASE``. PostgreSQL refuses it while anybody is connected."""
+    """``DROP DATABASE``. PostgreSQL refuses it while a client is connected."""
 
     @property
     def impact(self) -> Impact:

@@ -1,4 +1,4 @@
-"""Wanted databases against the catalogues → SQL steps (spec lifecycle 4.7). No database is ever dropped."""
+"""Creates databases and sets their owners (spec lifecycle 4.7). This module never drops a database."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pgherd.plan.steps import Step
 
 
 def plan_databases(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing. That the catalogues could not be read is reported with the roles."""
+    """Reconcile the databases. Unreadable catalogs are reported by the roles concern."""
     roles = cluster.roles
     databases = wanted_databases(cluster.context, roles)
     for fault in databases.faults:
@@ -25,14 +25,14 @@ def plan_databases(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def database_changes(databases: WantedDatabases, roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
-    """Create what is missing, hand over what belongs to another."""
+    """Create missing databases and correct their owners."""
     for database in databases.databases:
         existing = catalogs.databases.get(database.name)
         if existing is not None and existing.owner == database.owner:
             continue
         owner = roles.roles[database.owner]
         if owner.name not in catalogs.roles and owner.waits_for_secret:
-            continue  # it comes with the role, which comes with its Secret
+            continue  # its owner is created once the owner's Secret exists
         if owner.name not in catalogs.roles and owner.waits_for_password:
             yield Blocked(database.source, f"its owner {database.owner} does not exist yet", read_again=True)
         elif existing is None:

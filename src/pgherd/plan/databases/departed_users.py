@@ -1,14 +1,14 @@
-"""People who left their teams lose their login, and get it back when they return (spec lifecycle 4.10).
+"""Disables the logins of users who left their teams. They are restored if the users return (spec lifecycle 4.10).
 
-Invariant: a mistake elsewhere locks few people out, and only after two looks. While there is any doubt about who is in
-which team nobody loses a login; nor when most people would lose it at once, because then a list is more likely broken
-than a team dissolved. Beyond that :data:`PER_HOUR` people of a cluster lose theirs in an hour.
+Invariant: an error in team data locks out few users, and only after two observations. No login is disabled while team
+membership is in doubt. None is disabled if most users would be affected at once, because the list is then probably
+broken. Otherwise, at most :data:`PER_HOUR` logins per cluster are disabled in an hour.
 
-A person who is removed from a ``PostgresTeam`` loses the login at once, and these limits do not count: the object still
-names the team, and no Teams API can know the person.
+These limits do not apply to a user who is removed from a ``PostgresTeam``, provided that the object still names the
+team and no Teams API is used. That login is disabled immediately.
 
-A role is a team member's when it bears the mark that pgherd wrote on it while the person was in a team. So roles that
-somebody made by hand stay, and no memory of the process is needed (spec lifecycle W-07, W-33).
+pgherd marks the role of each team member in the database. Manually created roles are therefore never affected, and the
+operator keeps no state (spec lifecycle W-07, W-33).
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from pgherd.plan.steps import Step
 
 PER_HOUR = 5
 LOOK_AGAIN = 310.0
-"""Seconds; a little more than two looks at a team are apart (:mod:`pgherd.observe.teams`)."""
+"""Seconds; slightly longer than the interval at which teams are read (:mod:`pgherd.observe.teams`)."""
 
 
 def plan_former_members(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Take the login from those who are in no team of this cluster any more."""
+    """Disable the logins of users who are no longer in any team of this cluster."""
     catalogs, options = cluster.observed.catalogs, cluster.config.teams_api
     if not options.enable_team_member_deprecation or not isinstance(catalogs, Catalogs):
         return
@@ -51,7 +51,7 @@ def plan_former_members(cluster: Cluster) -> Iterator[Step | Blocked]:
 def _few_at_a_time(
     cluster: Cluster, catalogs: Catalogs, leaving: list[RoleFacts], members: int
 ) -> Iterator[Step | Blocked]:
-    """Those who may only be missing in a list; ``members`` is the number of all people."""
+    """Disable logins within the safety limits. ``members`` is the total number of team members."""
     what = f"take the login from {_listed(leaving)}"
     if unconfirmed := cluster.context.teams.unconfirmed:
         yield Blocked(what, unconfirmed, seconds=LOOK_AGAIN, read_again=True)
@@ -83,13 +83,13 @@ def _listed(roles: list[RoleFacts]) -> str:
 
 
 def _in_the_last_hour(cluster: Cluster, catalogs: Catalogs) -> int:
-    """How many people lost their login within an hour, by what is written on their roles."""
+    """Count the logins disabled in the last hour, using the times stored on their roles."""
     moments = [role.settings[LEFT] for role in catalogs.roles.values() if LEFT in role.settings]
     return sum(_age(cluster, moment) < timedelta(hours=1) for moment in moments)
 
 
 def _age(cluster: Cluster, moment: str) -> timedelta:
-    """Zero when the text is no time: somebody wrote it, and it counts."""
+    """Return the age of a timestamp. An invalid one has age zero, so it counts against the limit."""
     try:
         return cluster.now - datetime.fromisoformat(moment)
     except (TypeError, ValueError):

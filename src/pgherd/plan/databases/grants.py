@@ -1,7 +1,7 @@
-"""``spec.grants`` against the catalogues → SQL steps.
+"""Reconciles privileges with ``spec.grants``.
 
-Invariant: an application never loses a right that the manifest still gives it. Everything is granted before anything is
-revoked, and a privilege on all tables that becomes one on some is changed in one transaction.
+Invariant: an application never loses a privilege that the manifest still grants. All grants run before any revocation.
+Narrowing a privilege from all tables to some happens in one transaction.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ from pgherd.plan.steps import Step
 Facts = Mapping[Grant, GrantFacts]
 
 NOT_GIVEN = GrantFacts(objects=1, held=0)
-"""Of a grant that a forecast adds: nobody looked for it yet."""
+"""Assumed state of a grant that has not been observed yet, as in a forecast."""
 LOOK_AGAIN = 60.0
-"""Seconds until the next look for a schema or a table that does not exist; nobody tells when it does."""
+"""Seconds between checks for a missing schema or table. No event announces its creation."""
 
 
 def plan_grants(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing. That the catalogues could not be read is reported with the roles."""
+    """Reconcile the privileges. Unreadable catalogs are reported by the roles concern."""
     context, catalogs = cluster.context, cluster.observed.catalogs
     for fault in wanted_grants(context).faults:
         yield Blocked(fault.path, f"{fault.problem}; {fault.cure}")
@@ -41,7 +41,7 @@ def plan_grants(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def grant_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> Iterator[Step | Blocked]:
-    """``roles`` are those that exist, and those that this plan creates."""
+    """Yield grants, then revocations. ``roles`` are the roles that exist or that this plan creates."""
     gone = left_grants(ctx)
     for database, grants in compared_grants(ctx).items():
         contents = catalogs.contents.get(database)
@@ -103,7 +103,7 @@ def _taken(ctx: Context, catalogs: Catalogs, known: Facts, grants: list[Grant]) 
 
 
 def _place(grant: Grant) -> Grant:
-    """What grants have in common that differ in the privilege only."""
+    """Return the key that groups grants which differ only in the privilege."""
     return replace(grant, privilege="")
 
 

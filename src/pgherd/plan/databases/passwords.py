@@ -1,13 +1,12 @@
-"""The passwords of the two roles that pods log in with: the Secret, the database and the pods have to agree.
+"""Keeps the superuser and replication passwords consistent between the Secrets, the database and the pods.
 
-Invariant: the Secret decides, and what it holds is never overwritten. When the superuser's Secret was lost or edited,
-the operator cannot log in; it then sets the password through the socket inside the primary's pod (spec lifecycle W-22).
+Invariant: the Secret is authoritative and is never overwritten. If the superuser's Secret was lost or edited, the
+operator cannot log in. It then sets the password through the socket in the primary's pod (spec lifecycle W-22).
 
-A pod reads its passwords when it starts, and its Patroni goes on using them. After a change, a replica that loses its
-connection could not come back, and a pod that is promoted would set the former password again. So every pod that was
-started before the change gets the rolling update flag. Where the change is made by SQL the flag comes first, so that a
-crash between the two loses nothing. Pods are made anew only after the change: a new one starts with the new password,
-and could not follow a primary that refuses it.
+A pod reads its passwords only at start. After a change, a disconnected replica could not reconnect, and a promoted pod
+would restore the old password. Every pod started before the change therefore gets the rolling update flag. For a change
+by SQL, the flag is set first, so a crash in between is safe. Pods are recreated only after the change, because a new
+pod could not replicate from a primary that rejects the new password.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ LOOK_AGAIN = 10.0
 
 
 def plan_login(cluster: Cluster, method: str) -> Iterator[Step]:
-    """Let the superuser in again, whose login was refused."""
+    """Reset the superuser's password after the database rejected it."""
     leader, context = cluster.observed.leader, cluster.context
     name = context.config.users.super_username
     credential = context.credentials.get(name)
@@ -44,14 +43,16 @@ def plan_login(cluster: Cluster, method: str) -> Iterator[Step]:
 
 
 def outdated_pods(cluster: Cluster) -> Iterator[Step]:
-    """The flag for pods that were started with the former password of a role that they log in with."""
+    """Flag the pods that were started with an outdated password."""
     if role := changed_login(cluster):
         yield from _flags(cluster, role)
 
 
 def changed_login(cluster: Cluster) -> str:
-    """The role that pods log in with and on whose password Secret and database do not agree yet; empty when none is
-    known. While a rotation is under way they do not, whatever the database has: a new pod reads the former one."""
+    """Return a pod login role whose password differs between Secret and database; empty if none is known.
+
+    A role that is being rotated always counts, because a new pod would read its old password.
+    """
     catalogs, credentials = cluster.observed.catalogs, cluster.context.credentials
     logins = [role for role in cluster.roles.roles.values() if role.origin is RoleOrigin.SYSTEM]
     for role in logins:

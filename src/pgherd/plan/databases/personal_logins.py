@@ -1,7 +1,7 @@
-"""Answering people who ask for a login (``pgherd login``).
+"""Answers requests for a personal login (``pgherd login``).
 
-The database learns the verifier first; the request is approved once the catalogues show it. So whoever is told yes gets
-in, and a crash in between leads to the same question in the next pass.
+The verifier is set first, and the request is approved once the catalogs show it. An approved login therefore always
+works. After a crash in between, the next pass finds the request still pending.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pgherd.plan.steps import PatchObject, Step
 
 
 def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
-    """The next step for each request; of several by one user the newest counts."""
+    """Yield the next step for each request. If a user has several, only the newest is granted."""
     in_order = sorted(cluster.observed.logins, key=lambda pending: (pending.created, int(pending.resource_version)))
     newest = {pending.user: pending for pending in in_order}
     for pending in cluster.observed.logins:
@@ -62,7 +62,7 @@ def _objection(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:
 
 
 def _until(pending: PendingLogin) -> datetime:
-    """A request without a time of its own is one of the distant past."""
+    """Return the expiry time of the login. A request without a creation time has already expired."""
     return (datetime.fromisoformat(pending.created) if pending.created else datetime.min.replace(tzinfo=UTC)) + VALID
 
 

@@ -20,21 +20,21 @@ from pgherd.plan.steps import Step
 
 
 def plan_pooler_lookup(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing. That the catalogues could not be read is reported with the roles."""
+    """Reconcile the lookup function. Unreadable catalogs are reported by the roles concern."""
     lookup = wanted_lookup(cluster.context)
     if isinstance(lookup, Fault):
         yield Blocked(lookup.path, f"{lookup.problem} ({lookup.value}); {lookup.cure}")
     elif lookup is not None and isinstance(cluster.observed.catalogs, Catalogs):
         role = cluster.roles.roles.get(lookup.role)
         if role is not None and role.waits_for_secret and lookup.role not in cluster.observed.catalogs.roles:
-            return  # it comes with the role, which comes with its Secret
+            return  # the role is created once its Secret exists
         # A role whose password is not known is not created, so nothing can be granted to it.
         created = role is not None and not role.waits_for_password
         yield from lookup_changes(lookup, cluster.observed.catalogs, role_comes=created)
 
 
 def lookup_changes(lookup: WantedLookup, catalogs: Catalogs, *, role_comes: bool = False) -> Iterator[Step | Blocked]:
-    """``role_comes``: the role is created in this very plan, if it does not exist."""
+    """Install the function where needed. ``role_comes`` is true if this plan creates the pooler's missing role."""
     if lookup.role not in catalogs.roles and not role_comes:
         yield Blocked("the poolers' lookup function", f"role {lookup.role} does not exist yet", read_again=True)
         return
@@ -69,5 +69,8 @@ def _problem(facts: LookupFacts) -> str:
 
 
 def _is_in_the_way(function: FunctionFacts | None) -> bool:
-    """PostgreSQL replaces no function of another signature; one of a user keeps its owner and what he granted."""
+    """True if the function must be dropped first.
+
+    Replacing it cannot change its signature, and would keep an untrusted owner and their grants.
+    """
     return function is not None and (not function.trusted or function.signature != pooler_lookup.SIGNATURE)

@@ -2,14 +2,13 @@
 
 Invariants:
 
-* A slot comes after its publication. A slot keeps WAL from its first moment, and decodes with the catalogue of that
-  moment: one that is older than its publication fails for ever (PostgreSQL's logical decoding), and one that nobody
-  reads fills the disk.
-* Only publications of a superuser whose name starts with ``fes_`` are touched, and only while the manifest has streams,
-  or objects or slots of streams are left. People's own publications and slots are not even read.
-* What tells that there may be a publication (the slot, the object) goes after it. So a publication whose database
-  cannot be entered now is dropped later.
-* A publication with a table that does not exist is not made, nor the slot and the object that need it.
+* A slot is created after its publication. Logical decoding uses the catalogs as of the slot's position, so an older
+  slot fails forever. It also retains WAL, and fills the disk if it is never read.
+* Only superuser-owned publications whose name starts with ``fes_`` are managed, and only while the manifest has streams
+  or their objects or slots remain. Other publications and slots are not read.
+* The slot and the stream object are deleted after the publication, because they show that it may still exist. A
+  publication in an unreachable database is therefore dropped later.
+* If a table is missing, its publication, slot and stream object are not created.
 """
 
 from __future__ import annotations
@@ -29,11 +28,11 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
 LOOK_AGAIN = 60.0
-"""Seconds until the next look for a table that does not exist; nobody tells when it does."""
+"""Seconds between checks for a missing table. No event announces its creation."""
 
 
 def plan_publications(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing. That the catalogues could not be read is reported with the roles."""
+    """Reconcile the publications. Unreadable catalogs are reported by the roles concern."""
     publications = wanted_publications(cluster.context)
     if publications is not None and isinstance(cluster.observed.catalogs, Catalogs):
         yield from publication_changes(publications, cluster.observed.catalogs)
@@ -52,10 +51,10 @@ def publication_changes(publications: Mapping[str, WantedPublications], catalogs
 
 
 def in_time(cluster: Cluster, patch: Mapping[str, Any], effective: Mapping[str, Any]) -> dict[str, Any]:
-    """A patch of the dynamic configuration with the slots of streams in their time.
+    """Remove premature changes to stream slots from a patch of the dynamic configuration.
 
-    A new one waits until its publication is known to be there, one that goes until its publication is known to be gone.
-    Slots that Patroni has stay as they are, whatever can be seen now.
+    A slot is added once its publication is known to exist, and removed once its publication is known to be dropped.
+    Other slots in Patroni are unaffected, even if the catalogs are unreadable.
     """
     catalogs = cluster.observed.catalogs
     early = {

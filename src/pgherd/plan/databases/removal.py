@@ -1,12 +1,12 @@
-"""What left the manifest: closed, disabled or dropped, when ``spec.removal`` asks for it.
+"""Disables or drops roles and databases that were removed from the manifest, as ``spec.removal`` specifies.
 
 Invariants:
 
-* No data go but those of a database that ``destroyDataOf`` names, and of that one only while nobody is connected.
-* What a dropped role owns goes to the owner of the database, never to a superuser: a function of the role would then
-  run with the rights of one.
-* Each step can be the last one. A role is shut out first, then its things are handed over, then its rights go, then it
-  does; whatever is left is seen and named by the next pass.
+* Data is deleted only for a database listed in ``destroyDataOf``, and only while no client is connected.
+* The objects of a dropped role are reassigned to the database owner, but never to a superuser. The role's functions
+  would otherwise run with superuser privileges.
+* It is safe to stop after any step. The order is: disable the login, reassign objects, revoke privileges, drop the
+  role. The next pass finds the remaining work.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
 LOOK_AGAIN = 310.0
-"""Seconds; a little more than two looks at a team are apart (:mod:`pgherd.observe.teams`)."""
+"""Seconds; slightly longer than the interval at which teams are read (:mod:`pgherd.observe.teams`)."""
 _REASON = "it left the manifest, and spec.removal says {}"
 
 
 def plan_removal(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Databases first: a role whose database goes has less to hand over, and is dropped in the next pass."""
+    """Remove databases first, so that there is less to reassign. Roles are then dropped in the next pass."""
     catalogs = cluster.observed.catalogs
     if isinstance(catalogs, Catalogs):
         databases = tuple(database_removal(cluster.context, catalogs))
@@ -44,12 +44,12 @@ def plan_removal(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _doubts(ctx: Context) -> str:
-    """Why nobody knows whether the configuration or a team wants a role that the manifest names no more."""
+    """Return why it is unknown whether the configuration or a team still needs a removed role."""
     return "; ".join(filter(None, (ctx.infrastructure_roles_unread, *ctx.teams.doubts, ctx.teams.unconfirmed)))
 
 
 def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocked]:
-    """Open what is named again, and close or drop what is not."""
+    """Reopen databases that are back in the manifest, and close or drop removed ones."""
     for name in sorted(ctx.declared.closed & named_databases(ctx) & catalogs.databases.keys()):
         if not catalogs.databases[name].allows_connections:
             yield OpenDatabase(reason="the manifest names it again", database=name)
@@ -66,7 +66,7 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
 
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
-    """Of each role that left, and of the logins that rotation made for it."""
+    """Disable or drop each removed role and its rotated logins."""
     wish = action(ctx, "roles")
     for name in sorted(left(ctx).roles):
         for role in catalogs.roles.values():

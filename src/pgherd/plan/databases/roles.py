@@ -1,10 +1,10 @@
-"""Wanted roles against the catalogues → SQL steps (spec lifecycle 4.6).
+"""Reconciles roles, memberships and role settings (spec lifecycle 4.6).
 
-Invariant: a role that is as it should be gives no step, so a resync with nothing to do writes nothing. Whether its
-stored password is the wanted one is a fact here, found out by :mod:`pgherd.observe.passwords`.
+Invariant: an up-to-date role yields no step, so an idle resync writes nothing. Stored passwords are checked during
+observation (:mod:`pgherd.observe.passwords`).
 
-Nothing is taken away but what a person asked to take away (a flag with ``NO`` in front). The order makes repetition
-needless: all roles are there before the first membership, so one pass is enough.
+An attribute is removed only on request, by a flag that starts with ``NO``. All roles are created before the first
+membership is granted, so one pass is enough.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
 
 LOOK_AGAIN = 10.0
-"""Seconds; that a member leads is also an event."""
+"""Seconds. A new leader also triggers a pass."""
 
 _SOURCES = {
     RoleOrigin.MANIFEST: "spec.users names it",
@@ -46,7 +46,7 @@ _SOURCES = {
 
 
 def plan_pod_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The attributes and passwords of the two roles that pods log in with, after the marks on pods that need them."""
+    """Reconcile the two roles that pods log in with. Pods are flagged before a password changes."""
     roles, catalogs = cluster.roles, cluster.observed.catalogs
     if isinstance(catalogs, LoginRefused):
         yield from plan_login(cluster, roles.method)
@@ -56,7 +56,7 @@ def plan_pod_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def plan_roles(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing; what cannot be wanted is reported and does not hold the rest back."""
+    """Reconcile all other roles. An invalid role is reported and does not block the rest."""
     roles, catalogs = cluster.roles, cluster.observed.catalogs
     for fault in roles.faults:
         yield Blocked(fault.path, f"{fault.problem}; {fault.cure}")
@@ -77,7 +77,7 @@ def available_roles(roles: WantedRoles, catalogs: Catalogs) -> frozenset[str]:
 
 
 def role_changes(roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
-    """From what is to what is wanted."""
+    """Yield the steps that turn the existing roles into the desired ones."""
     present = []
     for role in roles.roles.values():
         existing = catalogs.roles.get(role.name)
@@ -89,7 +89,7 @@ def role_changes(roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Bloc
             continue
         if existing is None and role.formerly in catalogs.roles:
             yield RestoreLogin(reason=f"{role.name} is in a team again", role=role.name, present=role.formerly)
-            continue  # it has the rest already
+            continue  # its other attributes were kept
         present.append(role)
         if existing is None:
             yield CreateRole(
@@ -148,7 +148,7 @@ def _memberships(role: WantedRole, catalogs: Catalogs, available: frozenset[str]
         if group not in available:
             yield Blocked(what, f"role {group} does not exist", read_again=True)
             continue
-        # Clusters made before the option was set have it the other way round, and PostgreSQL allows no circle.
+        # Clusters older than the option have the reverse membership, and PostgreSQL rejects cycles.
         group_facts = catalogs.roles.get(group)
         if group_facts is not None and role.name in group_facts.inside:
             why = f"role {group} is a member of {role.name} through other roles: revoke one of these memberships"
@@ -178,7 +178,7 @@ def _administrator(role: WantedRole, catalogs: Catalogs, available: frozenset[st
     if admin is not None and admin.is_admin_of(role.name):
         return
     if existing is not None and existing.is_inside(role.admin):
-        return  # it would be a circle
+        return  # this would create a cycle
     if role.admin not in available:
         yield Blocked(
             f"make role/{role.admin} administrator of role/{role.name}",
@@ -198,7 +198,7 @@ def _administrator(role: WantedRole, catalogs: Catalogs, available: frozenset[st
 def _settings(role: WantedRole, catalogs: Catalogs) -> Iterator[Step]:
     existing, model = catalogs.roles.get(role.name), catalogs.roles.get(role.like)
     current = existing.settings if existing is not None else {}
-    # A rotated login starts with the settings of its model; later changes of either stay.
+    # A rotated login starts with a copy of its role's settings. Later changes are not copied.
     copied = model.settings if model is not None and (existing is None or role.unused) else {}
     for name, wanted in {**copied, **role.settings}.items():
         keeps_order = role.origin is RoleOrigin.PREPARED and name == "search_path"
@@ -209,10 +209,10 @@ def _settings(role: WantedRole, catalogs: Catalogs) -> Iterator[Step]:
 
 
 def _with_new_schemas(current: str, wanted: str) -> str:
-    """The search path that a role has, with the schemas that it lacks at the end.
+    """Append missing schemas to a role's current search path.
 
-    Which of two tables an application finds, and where it creates new ones, stays as it is when a schema is added, and
-    when the reference, whose order is random, made the role (spec lifecycle W-23).
+    The order determines which table an application finds and where it creates new ones. It must not change when a
+    schema is added, or after a takeover from the Zalando operator, whose order is random (spec lifecycle W-23).
     """
     path = setting_values("search_path", current) if current else ()
     missing = [schema for schema in setting_values("search_path", wanted) if schema not in path]

@@ -1,12 +1,12 @@
-"""New passwords from time to time, so that nobody is locked out (spec lifecycle 4.5).
+"""Rotates passwords without locking clients out (spec lifecycle 4.5).
 
-A rotation takes three passes, and each reads from the Secret and the database how far it is. First the next login is
-written into the Secret, beside the present one. Then the database learns it, as it learns any wanted role
-(:mod:`pgherd.plan.databases.roles`). Once the catalogues show that it gets in, the Secret names it. So a crash at any
-moment leaves a Secret with a login that works, or, where a role keeps its name, both passwords of which one does.
+A rotation takes three passes, each of which reads its progress from the Secret and the database. First, the next login
+is added to the Secret. Second, it is set in the database like any desired role (:mod:`pgherd.plan.databases.roles`).
+Third, once the catalogs show it, it becomes the Secret's current login. After a crash the Secret always has a working
+login. For an in-place rotation it has both passwords, and one of them works.
 
-Former logins are dropped when they are older than the retention. What they own goes to their role first. One that has
-rights of its own is kept, because nobody could inherit them, and the plan names it.
+Previous logins are dropped after the retention period, and their objects are reassigned to their role. A login with its
+own privileges is kept and reported, because privileges cannot be reassigned.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _LONGEST_NAME = 63
 
 
 def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The next thing to do for each role that has a Secret."""
+    """Yield the next rotation step for each role that has a Secret."""
     if not can_rotate(cluster):
         return
     ready = _ready(cluster)
@@ -56,13 +56,13 @@ def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def can_rotate(cluster: Cluster) -> bool:
-    """Whether there is a database of its own that could learn a password now."""
+    """True if the cluster has a healthy, writable primary that the operator may access."""
     leader, access = cluster.observed.leader, cluster.config.debug.enable_database_access is not False
     return access and not cluster.context.is_standby and leader is not None and leader.is_healthy
 
 
 def draw_login(cluster: Cluster, secret: RoleSecret, credential: Credential, reason: str) -> Step | Blocked:
-    """Begin a rotation: by a new login only where the role rotates like that by itself."""
+    """Start a rotation. The role keeps its name unless it is configured to rotate with new logins."""
     login = secret.role
     if rotation(cluster.context, secret) is Rotation.NEW_LOGIN:
         login = new_login(secret.role, credential.username, cluster.now.date())
@@ -100,7 +100,7 @@ def _due(cluster: Cluster, secret: RoleSecret, credential: Credential) -> str:
 
 
 def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> Iterator[Step]:
-    """Write the date of the first rotation; an interval that became shorter moves a date that is farther away."""
+    """Set the date of the first rotation, or bring the next one forward if the interval was shortened."""
     if rotation(cluster.context, secret) is None:
         return
     latest, date = cluster.now + interval(cluster.context), _date(credential)
@@ -117,7 +117,7 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
 
 
 def _ready(cluster: Cluster) -> frozenset[str]:
-    """The next logins about which the database has nothing to learn any more."""
+    """Return the next logins that are completely set up in the database."""
     catalogs = cluster.observed.catalogs
     credentials = cluster.context.credentials.values()
     following = {credential.next_login.username for credential in credentials if credential.next_login is not None}
@@ -128,7 +128,7 @@ def _ready(cluster: Cluster) -> frozenset[str]:
 
 
 def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
-    """Name the next login in the Secret."""
+    """Make the next login the Secret's current login."""
     content: Manifest = {
         "username": encoded(login.username),
         "password": encoded_secret(login.password),
@@ -159,7 +159,7 @@ def plan_former_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
     for secret in cluster.role_secrets:
         credential = cluster.context.credentials.get(secret.role)
         if credential is None or credential.next_rotation is None:
-            continue  # it never rotated, so a role of such a name is somebody else's
+            continue  # never rotated, so a role with a matching name is not ours
         for name, login in catalogs.roles.items():
             made = login_date(secret.role, name)
             if made and made < oldest and name not in cluster.roles.roles and login.is_member_of(secret.role):
@@ -180,7 +180,7 @@ def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:
 
 
 def _date(credential: Credential) -> datetime | None:
-    """The date in the Secret; None when there is none that can be read."""
+    """Return the Secret's next rotation date; None if it is missing or invalid."""
     try:
         date = datetime.fromisoformat(credential.next_rotation or "")
     except ValueError:
@@ -189,7 +189,7 @@ def _date(credential: Credential) -> datetime | None:
 
 
 def _text(moment: datetime) -> str:
-    """As the reference writes dates: RFC 3339 in UTC, without fractions."""
+    """Format a time as the Zalando operator does: RFC 3339 in UTC, in whole seconds."""
     return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 

@@ -1,7 +1,7 @@
 """Steps for schemas, privileges and extensions inside one database. Executed by :mod:`pgherd.act.schemas`.
 
-Nothing here takes a privilege from anybody: a schema that gets another owner leaves the former one all it could do
-there, so no application loses its tables in between.
+These steps never revoke a privilege. The previous owner of a schema keeps its privileges there, so applications keep
+access to their tables.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from pgherd.plan.databases.sql_steps import ContentStep, role_subject
 
 
 def schema_subject(database: str, schema: str) -> str:
-    """A schema, as steps name it."""
+    """Return the step subject for a schema."""
     return f"schema/{database}.{schema}"
 
 
 def extension_subject(database: str, extension: str) -> str:
-    """An extension, as steps name it."""
+    """Return the step subject for an extension."""
     return f"extension/{database}.{extension}"
 
 
 @dataclass(frozen=True, kw_only=True)
 class SchemaStep(ContentStep):
-    """Something about one schema."""
+    """Base class of steps on one schema."""
 
     schema: str
 
@@ -35,7 +35,7 @@ class SchemaStep(ContentStep):
 
 @dataclass(frozen=True, kw_only=True)
 class CreateSchema(SchemaStep):
-    """``CREATE SCHEMA … AUTHORIZATION``; where it exists by now its owner is changed."""
+    """``CREATE SCHEMA … AUTHORIZATION``. If the schema already exists, its owner is changed."""
 
     owner: str
 
@@ -87,7 +87,7 @@ class GrantOnSchema(SchemaStep):
 
 @dataclass(frozen=True, kw_only=True)
 class AlterDefaultPrivileges(ContentStep):
-    """``ALTER DEFAULT PRIVILEGES`` for what ``creator`` makes, and the same on what it has made already.
+    """``ALTER DEFAULT PRIVILEGES`` for future objects of ``creator``, and ``GRANT`` on its existing objects.
 
     ``schema`` is empty for the whole database. Both happen in one transaction, so an object is never left out.
     """
@@ -110,7 +110,7 @@ class AlterDefaultPrivileges(ContentStep):
 
 @dataclass(frozen=True, kw_only=True)
 class ExtensionStep(ContentStep):
-    """Something about one extension."""
+    """Base class of steps on one extension."""
 
     extension: str
 
@@ -149,7 +149,7 @@ class MoveExtension(ExtensionStep):
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateExtension(ExtensionStep):
-    """``ALTER EXTENSION … UPDATE`` to the version that the server's programs bring."""
+    """``ALTER EXTENSION … UPDATE`` to the version installed on the server."""
 
     version: str
 

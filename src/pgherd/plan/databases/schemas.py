@@ -1,11 +1,11 @@
-"""Wanted schemas, privileges and extensions against the catalogues → SQL steps, database by database.
+"""Reconciles the schemas, default privileges and extensions of each database.
 
 Invariants:
 
-* Only what is missing gives a step, and the same facts give the same steps in the same order.
-* Nothing is taken away. A privilege that a person gave stays, and so does what a person took from a single table:
-  existing objects are touched only together with default privileges that are missing (decision 10).
-* What waits for a role is not tried. The role comes with its Secret, and the next pass does the rest.
+* Only missing items yield steps. The same facts give the same steps in the same order.
+* Nothing is revoked. Manual grants are kept, and so are manual revocations on single tables: existing objects are
+  changed only when missing default privileges are added (decision 10).
+* Steps that need a missing role are left to a later pass, after its Secret and the role are created.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
 UPDATED_BY_HAND = frozenset({"timescaledb"})
-"""Extensions that refuse an update in a session that did anything before."""
+"""Extensions that can only be updated by the first statement of a session."""
 NEW_DATABASE = Schemas(schemas={PUBLIC_SCHEMA: SchemaFacts("")})
-"""What is known of a database that is created in this plan."""
+"""Assumed content of a database that this plan creates."""
 
 
 def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The steps that are missing. That the catalogues could not be read is reported with the roles."""
+    """Reconcile the schemas. Unreadable catalogs are reported by the roles concern."""
     catalogs = cluster.observed.catalogs
     if isinstance(catalogs, Catalogs):
         roles = available_roles(cluster.roles, catalogs)
@@ -48,7 +48,7 @@ def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
 def schema_changes(
     wanted: Mapping[str, WantedSchemas], catalogs: Catalogs, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
-    """``roles`` are those that exist, and those that this plan creates."""
+    """Yield the steps for each database. ``roles`` are the roles that exist or that this plan creates."""
     for database, schemas in sorted(wanted.items()):
         contents = catalogs.contents.get(database)
         if isinstance(contents, Unknown):

@@ -1,11 +1,10 @@
-"""Credential Secrets. Their content is the truth about a password; pgherd only creates what is missing.
+"""Plans credential Secrets. An existing Secret is authoritative for its password.
 
-Those that pods and poolers start with are concerns of their own, because pods and poolers need them. The others stand
-for themselves: a role is made only after its Secret, so one that cannot be made holds back its own role.
+pgherd creates missing Secrets, with passwords generated before planning, and updates only the metadata of existing ones
+(spec lifecycle 4.4). Secrets of infrastructure roles are the exception: they mirror the configured source.
 
-So a Secret that exists is never written again but for its metadata, and the fresh password of a missing one was drawn
-before planning (spec lifecycle 4.4). The Secrets of infrastructure roles are copies of what the configuration names,
-and are kept equal to it.
+The Secrets that pods and poolers need to start are separate concerns. Any other Secret blocks only its own role, which
+is created after it.
 """
 
 from __future__ import annotations
@@ -34,18 +33,18 @@ _OF_ANOTHER_CONCERN = (RoleOrigin.SYSTEM, RoleOrigin.POOLER)
 
 
 def plan_pod_secrets(cluster: Cluster) -> Iterator[Step]:
-    """Create those that database pods start with, where they are missing."""
+    """Create the missing Secrets that database pods need to start."""
     return _created(cluster, RoleOrigin.SYSTEM)
 
 
 def plan_pooler_secret(cluster: Cluster) -> Iterator[Step]:
-    """Create the one with which poolers log in, where it is missing."""
+    """Create the Secret of the pooler's role if it is missing."""
     if not sidecar_poolers(cluster.context):
         yield from _created(cluster, RoleOrigin.POOLER)
 
 
 def plan_sidecar_users(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """What PgBouncer in the database pods starts with: the Secret of its role, and the list of users."""
+    """Plan the role Secret and the user lists that PgBouncer sidecars need to start."""
     ctx = cluster.context
     if sidecar_poolers(ctx):
         yield from _created(cluster, RoleOrigin.POOLER)
@@ -57,9 +56,9 @@ def plan_sidecar_users(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def plan_role_secrets(cluster: Cluster) -> Iterator[Step]:
-    """Create those of all other roles, and bring labels and annotations of any Secret up to date.
+    """Create the Secrets of all other roles, and update the labels and annotations of every Secret.
 
-    A role that is held back for its name or flags gets none: its name may be no Secret's either.
+    A role with an invalid name or flags gets no Secret, because its name may be invalid for a Secret too.
     """
     roles = cluster.roles.roles
     for secret in cluster.role_secrets:
@@ -78,7 +77,7 @@ def _created(cluster: Cluster, origin: RoleOrigin) -> Iterator[Step]:
 
 
 def _plan_secret(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
-    """One that cannot be used is not touched: that is told with its role."""
+    """Create or update one Secret. An unusable Secret is left alone and reported with its role."""
     if secret.role in cluster.context.unusable_secrets:
         return
     manifest = desired_role_secret(cluster.context, secret)
@@ -107,7 +106,7 @@ def _former(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
 
 
 def _patch(secret: View, patch: Manifest, reason: str, what: str) -> PatchObject:
-    """A patch, because a later apply of labels and annotations must not remove the content."""
+    """Patch instead of apply, so that a later apply of labels and annotations does not remove the content."""
     return PatchObject(
         reason=reason,
         kind="Secret",
@@ -120,5 +119,5 @@ def _patch(secret: View, patch: Manifest, reason: str, what: str) -> PatchObject
 
 
 def without_content(manifest: Manifest) -> Manifest:
-    """The part of a Secret that pgherd keeps up after its creation."""
+    """Return the part of a Secret that pgherd reconciles after creation."""
     return {key: value for key, value in manifest.items() if key not in ("data", "stringData", "type", "immutable")}

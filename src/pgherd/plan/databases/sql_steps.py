@@ -1,13 +1,12 @@
 """Steps that change roles and databases. Executed by :mod:`pgherd.act.sql`, each in its own transaction.
 
-A step says what has to exist before it (``needs``) and what exists only after it (``creates``), as subjects
-(``role/NAME``, ``database/NAME``). When a statement is refused, the steps that need what it would have created are left
-out, in whatever section they stand, and all others run. A new kind of step only has to name its subjects.
+A step declares the subjects that it ``needs`` and ``creates`` (``role/NAME``, ``database/NAME``). If a statement fails,
+the steps that need its subject are skipped in all sections, and the others run. A new kind of step only has to declare
+its subjects.
 
-Nothing here takes away what somebody has: no role or database is dropped (spec lifecycle 4.6, 4.7). The exceptions are
-:class:`RevokeMembership`, which only unties a circle that would make a wanted membership impossible, and
-:class:`DropRole`, for logins that rotation made and replaced, and for what :mod:`pgherd.plan.databases.access_steps`
-says.
+These steps normally drop no role or database (spec lifecycle 4.6, 4.7). There are two exceptions.
+:class:`RevokeMembership` breaks a cycle that would prevent a desired membership. :class:`DropRole` drops expired
+rotation logins and the roles that :mod:`pgherd.plan.databases.removal` selects.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ from pgherd.plan.steps import Step
 
 
 def role_subject(name: str) -> str:
-    """A role, as steps name it."""
+    """Return the step subject for a role."""
     return f"role/{name}"
 
 
 def database_subject(name: str) -> str:
-    """A database, as steps name it."""
+    """Return the step subject for a database."""
     return f"database/{name}"
 
 
@@ -39,12 +38,12 @@ class SqlStep(Step):
 
     @property
     def creates(self) -> str:
-        """The subject that does not exist before this step; empty for a step that changes what is there."""
+        """The subject that this step creates; empty if it changes an existing one."""
         return ""
 
     @property
     def inside(self) -> str:
-        """The database in which it runs: ``postgres``, unless it is about what another one holds."""
+        """The database to connect to for this step."""
         return "postgres"
 
     @property
@@ -54,7 +53,7 @@ class SqlStep(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class RoleStep(SqlStep):
-    """Something about one role."""
+    """Base class of steps on one role."""
 
     role: str
 
@@ -69,7 +68,7 @@ class RoleStep(SqlStep):
 
 @dataclass(frozen=True, kw_only=True)
 class CreateRole(RoleStep):
-    """``CREATE ROLE``; where the role exists by now it is altered to the same attributes."""
+    """``CREATE ROLE``. If the role already exists, it is altered to the same attributes."""
 
     flags: tuple[str, ...] = ()
     password: Secret | None = field(default=None, repr=False)
@@ -119,7 +118,7 @@ class GrantMembership(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class RevokeMembership(RoleStep):
-    """End the membership of ``role`` in ``group``."""
+    """Revoke the membership of ``role`` in ``group``."""
 
     group: str
 
@@ -140,7 +139,7 @@ class SetRoleSetting(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class HandOver(RoleStep):
-    """``REASSIGN OWNED``: what belongs to ``role`` in one database, and the databases themselves, go to ``heir``."""
+    """``REASSIGN OWNED``: transfer the objects of ``role`` in one database, and its databases, to ``heir``."""
 
     heir: str
     database: str
@@ -170,8 +169,10 @@ class DropRole(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class RetireLogin(RoleStep):
-    """The role of a former team member: no login any more, and another name where that is free. It stays for what it
-    owns. ``moment``: written on it."""
+    """Disable a departed team member's login, and rename the role if the new name is free.
+
+    The role is kept because it may own objects. The time is stored as a role setting.
+    """
 
     name: str
     moment: str
@@ -183,7 +184,7 @@ class RetireLogin(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class RestoreLogin(RoleStep):
-    """The way back from :class:`RetireLogin`; ``present`` is the name that the role has now."""
+    """Undo :class:`RetireLogin`. ``present`` is the role's current name."""
 
     present: str
 
@@ -201,8 +202,10 @@ class RestoreLogin(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class GiveLogin(RoleStep):
-    """A person's own role, made or renewed: its password ends at ``until``. It is a member of ``group``, and of
-    ``taken`` no more; other memberships are somebody's wish and stay."""
+    """Create or renew a personal role whose password expires at ``until``.
+
+    Membership in ``group`` is granted and membership in ``taken`` is revoked. Other memberships are kept.
+    """
 
     verifier: Secret = field(repr=False)
     until: str
@@ -222,7 +225,7 @@ class GiveLogin(RoleStep):
 
 @dataclass(frozen=True, kw_only=True)
 class DatabaseStep(SqlStep):
-    """Something about one database."""
+    """Base class of steps that set the owner of one database."""
 
     database: str
     owner: str
@@ -238,7 +241,7 @@ class DatabaseStep(SqlStep):
 
 @dataclass(frozen=True, kw_only=True)
 class CreateDatabase(DatabaseStep):
-    """``CREATE DATABASE``; where it exists by now its owner is changed."""
+    """``CREATE DATABASE``. If the database already exists, its owner is changed."""
 
     @property
     def creates(self) -> str:
@@ -258,7 +261,7 @@ class AlterDatabaseOwner(DatabaseStep):
 
 @dataclass(frozen=True, kw_only=True)
 class ContentStep(SqlStep):
-    """Something inside one database."""
+    """Base class of steps that run inside one database."""
 
     database: str
 
@@ -277,10 +280,10 @@ class ContentStep(SqlStep):
 
 @dataclass(frozen=True, kw_only=True)
 class InstallLookup(ContentStep):
-    """Schema, function and grants with which poolers look passwords up (:mod:`pgherd.desired.databases.pooler_lookup`).
+    """Install the poolers' password lookup function (:mod:`pgherd.desired.databases.pooler_lookup`).
 
-    ``anew``: what bears the name now is dropped first, in the same transaction; without anything else that needs it.
-    ``intruders`` may create in the schema no more, which belongs to the superuser from then on.
+    With ``drop_first``, the same transaction first drops the existing function, without cascading. The roles in
+    ``intruders`` lose CREATE on the schema, and the superuser becomes its owner.
     """
 
     schema: str
@@ -299,7 +302,7 @@ class InstallLookup(ContentStep):
 
 @dataclass(frozen=True, kw_only=True)
 class PublicationStep(ContentStep):
-    """Something about one publication."""
+    """Base class of steps on one publication."""
 
     name: str
 
@@ -320,7 +323,7 @@ class CreatePublication(PublicationStep):
 
 @dataclass(frozen=True, kw_only=True)
 class AlterPublication(PublicationStep):
-    """``ALTER PUBLICATION … SET TABLE``, and what is published."""
+    """``ALTER PUBLICATION``: set the tables and the published operations."""
 
     tables: tuple[tuple[str, str], ...]
 
@@ -330,7 +333,7 @@ class AlterPublication(PublicationStep):
 
 @dataclass(frozen=True, kw_only=True)
 class DropPublication(PublicationStep):
-    """``DROP PUBLICATION``: no row goes with it."""
+    """``DROP PUBLICATION``. No data is deleted."""
 
     def describe(self) -> str:
         return f"drop {self.subject} in database/{self.database}"

@@ -1,1 +1,1 @@
-"""The end of a cluster: its finalizer, and what is removed in which order."""
+"""Plans the deletion of a cluster: its finalizer and the order in which objects are removed."""

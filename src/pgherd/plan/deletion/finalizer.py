@@ -1,4 +1,5 @@
-"""The finalizer of the resource: with it a deletion is seen even by an operator that was down (spec lifecycle W-08)."""
+"""Manages the finalizer, which lets the operator clean up after a deletion during its downtime
+(spec lifecycle W-08)."""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
     if resource is None:
         return
     present = resource.metadata.finalizers
-    # A look goes while nobody watches, and nothing of it may be left.
+    # A temporary clone is deleted unattended and must leave nothing behind.
     is_look = UNTIL in resource.metadata.annotations
     is_enabled = bool(cluster.config.kubernetes.enable_finalizers) or is_look
     if is_enabled == (FINALIZER in present):

@@ -1,4 +1,4 @@
-"""What the deletion of a cluster takes along and what it leaves: told before it begins."""
+"""Previews which objects the deletion of a cluster removes and which it keeps."""
 
 from __future__ import annotations
 
@@ -18,9 +18,12 @@ NOT_OURS = "pgherd did not make it"
 
 @dataclass(frozen=True)
 class DeletionOutlook:
-    """Objects as ``KIND/name``; ``goes`` is in the order of deletion, ``stays`` has the reasons. The archive is
-    ``archive`` there, with the state of its backups. ``restorable``: a new cluster can get the data from there.
-    ``blocked``: the protection that forbids the deletion. ``unread``: the error for volumes that could not be read."""
+    """Objects affected by a deletion, as ``KIND/name``.
+
+    ``goes`` is in deletion order. ``stays`` maps each kept object to the reason, and ``archive`` to the state of the
+    backups. ``restorable`` is true if a new cluster can be restored from the archive. ``blocked`` is the delete
+    protection that applies. ``unread`` is the error if the volumes could not be listed.
+    """
 
     goes: tuple[str, ...]
     stays: dict[str, str]
@@ -30,7 +33,7 @@ class DeletionOutlook:
 
     @property
     def data(self) -> str:
-        """What becomes of the volumes, as a sentence."""
+        """A sentence that tells the user whether the data is kept."""
         if self.unread:
             return f"Its data may be lost: its volumes cannot be seen from here ({self.unread})."
         lost, kept = _volumes(self.goes), _volumes(self.stays)
@@ -42,7 +45,7 @@ class DeletionOutlook:
 
 
 def deletion_outlook(observed: Observed, config: OperatorConfiguration, now: datetime) -> DeletionOutlook:
-    """``now`` is in UTC: a confirmation may have to name the day."""
+    """Preview the deletion. ``now`` is in UTC; delete protection may require the current date."""
     goes = {
         f"{kind}/{view.metadata.name}": None
         for group in groups(observed, config)

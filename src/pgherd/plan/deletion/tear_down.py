@@ -1,22 +1,20 @@
-"""Tear-down of a cluster, driven by what is still there.
+"""Tears down a cluster, based on the objects that still exist.
 
-Invariant: nothing here depends on how far an earlier pass came. Each plan names the first group of children that
-still exists and removes it; the next group is touched only when this one is gone. The order is the reference's (spec
-lifecycle 2.6) and it matters: pods before the objects of Patroni, because a living Patroni would write them again and
-a later cluster of the same name would start from stale state; the finalizer last, so that an interrupted deletion
-goes on.
+Invariant: no pass depends on the progress of an earlier one. Each plan deletes the first group of children that still
+exists, and the next group waits until it is gone. The order is the Zalando operator's (spec lifecycle 2.6). Pods are
+deleted before Patroni's objects: a running Patroni would recreate them, and a later cluster with the same name would
+start from stale state. The finalizer is removed last, so an interrupted deletion resumes.
 
-The leader's pod goes when the other members' pods are gone. Else a replica would take over in between, for nothing;
-and where volumes stay, the newest data would be on another one than was found out before. A pod that hangs (its node is
-dead) is not awaited for ever.
+The leader's pod is deleted after the other pods are gone. Otherwise a replica would be promoted, and the newest data
+would no longer be on the volume marked for it. The wait for a pod on a dead node is limited.
 
-Children are found by label, and by name or because pgherd applied them: so claims of members that were added and
-removed long ago go too, and an object to which a person gave our labels stays, whatever its kind. Claims and Secrets
-stay when the configuration says so, and a re-created cluster of the same name finds them again; what that needs is
-done first (:mod:`pgherd.plan.volumes.last_leader`).
+A child must have our labels, and must either have an expected name or have been applied by pgherd. This includes the
+claims of members removed long ago, and excludes objects to which a user added our labels. The configuration can keep
+claims and Secrets for a new cluster with the same name. The preparation for that runs first
+(:mod:`pgherd.plan.volumes.last_leader`).
 
-A cluster of the same name in another namespace may have its Secrets here, and this one may have some there
-(:mod:`pgherd.facts.belonging`). What is not certainly this cluster's stays, and that is said.
+Clusters with the same name can have Secrets in each other's namespaces (:mod:`pgherd.facts.secret_owner`). A Secret
+whose owner is uncertain is kept and reported.
 """
 
 from __future__ import annotations
@@ -52,12 +50,12 @@ RELEASE = "remove the finalizer"
 LOOK_AGAIN = 30.0
 """Seconds; every deletion also arrives as an event."""
 HANGS = 60.0
-"""Seconds after the end of its grace period at which a pod is not awaited any more."""
+"""Seconds past its grace period after which the deletion stops waiting for a pod."""
 
 
 @dataclass(frozen=True)
 class Group:
-    """Kinds that go at the same time. ``orphan``: what they own is not theirs to take along."""
+    """Kinds that are deleted together. With ``orphan``, the deletion does not cascade."""
 
     kinds: tuple[str, ...]
     orphan: bool = False
@@ -65,7 +63,7 @@ class Group:
 
 
 def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]:
-    """The groups in their order. Nothing is kept of a look into the past."""
+    """Yield the groups in deletion order. A temporary clone is always deleted completely."""
     kubernetes, everything = config.kubernetes, observed.is_look
     yield Group(("FabricEventStream", "PostgresOperation"))
     yield Group(("CronJob",))
@@ -81,7 +79,7 @@ def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]
 
 
 def protection(observed: Observed, config: OperatorConfiguration, today: str) -> Blocked | None:
-    """What forbids the deletion: the annotations that the configuration asks for (spec api 5.1).
+    """Block the deletion if a required delete protection annotation is missing (spec api 5.1).
 
     ``today`` is the date in UTC, ``YYYY-MM-DD``.
     """
@@ -92,7 +90,7 @@ def protection(observed: Observed, config: OperatorConfiguration, today: str) ->
 
 
 def unconfirmed(name: str, annotations: Mapping[str, str], config: OperatorConfiguration, today: str) -> Blocked | None:
-    """The same for a resource of which only name and annotations are known."""
+    """Check delete protection from the name and annotations of a resource."""
     for key, value in confirmation(name, config, today).items():
         if annotations.get(key) != value:
             return Blocked("deletion", f"the resource lacks the annotation {key}: {value!r}")
@@ -109,7 +107,7 @@ def confirmation(name: str, config: OperatorConfiguration, today: str) -> dict[s
 def plan_deletion(observed: Observed, config: OperatorConfiguration, now: datetime, *, gone: bool = False) -> Plan:
     """Plan the next part of the tear-down; without steps and without blocks it is complete. ``now`` is in UTC.
 
-    ``gone``: the resource itself is not there any more, ``observed`` has its last known form, and no finalizer waits.
+    With ``gone``, the resource no longer exists: ``observed`` has its last known state, and there is no finalizer.
     """
     if blocked := protection(observed, config, now.date().isoformat()):
         return Plan(observed.key, (Section("deletion", blocked=(blocked,)),))
@@ -132,7 +130,7 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
 
 
 def members_of(group: Group, observed: Observed, config: OperatorConfiguration) -> list[tuple[str, View]]:
-    """What is there of a group and goes with the cluster, each with its kind."""
+    """Return the kind and view of each existing object in the group that is deleted with the cluster."""
     return [
         (kind, view)
         for kind in group.kinds
@@ -143,7 +141,7 @@ def members_of(group: Group, observed: Observed, config: OperatorConfiguration) 
 
 
 def stays_because(secret: View, observed: Observed, config: OperatorConfiguration) -> str:
-    """Why a Secret is not deleted with this cluster although it bears its label or its name; empty when it is."""
+    """Return why a Secret with this cluster's label or name is kept; empty if it is deleted."""
     metadata = secret.metadata
     claimed = claimed_by(secret)
     if claimed:
@@ -163,7 +161,7 @@ def stays_because(secret: View, observed: Observed, config: OperatorConfiguratio
 
 
 def _is_wanted(secret: View, observed: Observed, config: OperatorConfiguration) -> bool:
-    """The manifest itself asks for it, in this namespace."""
+    """True if the manifest needs this Secret in this namespace."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql):
         return False
@@ -173,7 +171,7 @@ def _is_wanted(secret: View, observed: Observed, config: OperatorConfiguration) 
 
 
 def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -> bool:
-    """Whether an object of this kind and name is one that pgherd or Patroni makes for the cluster."""
+    """True if pgherd or Patroni creates an object of this kind and name for the cluster."""
     mine = re.escape(patroni)
     match kind:
         case "PostgresOperation":
@@ -210,7 +208,7 @@ def _secret_pattern(patroni: str, config: OperatorConfiguration, user: str = ".+
 
 
 def _last_pod(observed: Observed, now: datetime) -> str:
-    """The pod that has to wait for others: the leader's, by Patroni or by the label that it keeps. Empty for none."""
+    """Return the leader's pod, by Patroni or by role label, while it must wait for other pods; otherwise empty."""
     leader = observed.leader or next((instance for instance in observed.instances if instance.role == "master"), None)
     if leader is None:
         return ""
@@ -219,7 +217,7 @@ def _last_pod(observed: Observed, now: datetime) -> str:
 
 
 def _hangs(pod: Pod, now: datetime) -> bool:
-    """Kubernetes writes down when a deleted pod is to be gone, its grace period included."""
+    """True if the pod is stuck terminating. Its deletion timestamp already includes the grace period."""
     due = pod.metadata.deletion_timestamp
     return due is not None and (now - datetime.fromisoformat(due)).total_seconds() > HANGS
 
@@ -253,7 +251,7 @@ def _release(observed: Observed, config: OperatorConfiguration) -> Iterator[Step
 
 
 def _left(observed: Observed, config: OperatorConfiguration) -> Iterator[str]:
-    """What stays although a person may expect it to go."""
+    """Describe the objects that are kept although a user may expect them to be deleted."""
     for secret in observed.children.get("Secret", {}).values():
         if reason := stays_because(secret, observed, config):
             yield f"Secret {secret.metadata.namespace}/{secret.metadata.name} stays: {reason}"

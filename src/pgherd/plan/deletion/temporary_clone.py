@@ -1,8 +1,8 @@
-"""The end of a look into the past: the operator deletes it when its time is over.
+"""Deletes a temporary clone when it expires.
 
-Invariant: only a cluster that was made as a look is deleted (:mod:`pgherd.facts.looks`), and only as it was seen:
-whoever gives it more time meanwhile wins. Its volume goes whatever the configuration says about volumes, because the
-source's archive has the same data.
+Invariant: only a cluster that was created as a temporary clone is deleted, and only at the observed resource version,
+so a concurrent extension wins. Its volume is deleted regardless of the configuration, because the source's archive has
+the same data.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from pgherd.plan.steps import Delete, PatchObject, Step
 
 
 def plan_end_of_look(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Nothing before its time: the loop knows when that is."""
+    """Delete the clone if it has expired. The controller schedules a pass for the expiry time."""
     observed, resource = cluster.observed, cluster.observed.resource
     if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:
         return
     subject, until = "its own deletion", end_of(resource.metadata.annotations)
-    # A member has a volume. Where none is seen, nobody knows what it was made for.
+    # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
     if not observed.is_look or (observed.instances and not observed.claims):
         doubt = "its volumes were not made for a look, or cannot be seen"
         yield Blocked(subject, f"{doubt}. Cure: take the annotation {UNTIL} away")
@@ -35,7 +35,7 @@ def plan_end_of_look(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _end(cluster: Cluster, reason: str) -> Step:
-    """Where deletions have to be confirmed, that comes first: an admission webhook knows nothing else."""
+    """Delete the clone, after adding any delete protection annotations that the admission webhook requires."""
     resource, key, today = cluster.observed.resource, cluster.observed.key, cluster.now.date().isoformat()
     assert resource is not None
     if unconfirmed(key.name, resource.metadata.annotations, cluster.config, today):

@@ -1,1 +1,1 @@
-"""Who may lead the cluster, and when the leadership is handed over."""
+"""Decides which member may become the leader, and when to switch over."""

@@ -1,12 +1,11 @@
-"""Whom to switch over to (spec lifecycle 3.4 and W-11).
+"""Chooses the target of a switchover (spec lifecycle 3.4 and W-11).
 
-Invariant: only a member that has every acknowledged row and would be taken by Patroni itself is a candidate. It streams
-on the leader's timeline, lags by a known number of bytes within the limit, may lead by its tags, and is a
-synchronous standby where the cluster is synchronous. When there is none the answer says why, member by member, and the
-primary stays where it is.
+Invariant: a candidate has every acknowledged row, and Patroni would accept it. It streams on the leader's timeline, its
+lag is known and within the limit, and its tags allow promotion. In synchronous mode it is a synchronous standby. If no
+member qualifies, the result has a reason for each one, and the primary stays.
 
-Among candidates: synchronous standbys first, then those preferred by the caller (pods on the new template, live nodes),
-then the smallest lag, then the lowest ordinal.
+Members that Patroni reports as streaming rank first, then synchronous standbys, then the smallest lag, then the lowest
+ordinal.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ class Candidate:
 
 @dataclass(frozen=True)
 class NoCandidate:
-    """Nobody may take over: ``reason`` for the whole, ``objections`` by member name."""
+    """No member can be promoted. ``reason`` is the summary, and ``objections`` has the details per member."""
 
     reason: str
     objections: Mapping[str, str]
@@ -71,7 +70,7 @@ def choose_candidate(view: PatroniCluster, avoid: Mapping[str, str] = {}) -> Can
 
 
 def objection(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unknown) -> str:
-    """Why ``member`` may not take over from ``leader``; empty when it may."""
+    """Return why ``member`` cannot replace ``leader``; empty if it can."""
     if member.role not in (MemberRole.SYNC_STANDBY, MemberRole.QUORUM_STANDBY, MemberRole.REPLICA):
         return f"its role is {member.role.value}"
     if not member.is_healthy:
@@ -90,18 +89,18 @@ def objection(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unkno
     if isinstance(member.lag, Unknown):
         return f"its lag is {member.lag}"
     if member.lag > (limit := maximum_lag(dynamic)):
-        # Without the number: it changes all the time, and what is said here goes into the status.
+        # The actual lag is omitted: this text goes into the status, which would change on every pass.
         return f"it lags by more than maximum_lag_on_failover ({limit} bytes)"
     return ""
 
 
 def is_synchronous(dynamic: Mapping[str, Any]) -> bool:
-    """Whether Patroni keeps synchronous standbys: ``synchronous_mode`` is on or ``quorum``."""
+    """True if ``synchronous_mode`` is on or ``quorum``."""
     return str(dynamic.get("synchronous_mode", False)).lower() in ("true", "on", "yes", "1", "quorum")
 
 
 def maximum_lag(dynamic: Mapping[str, Any] | Unknown) -> int:
-    """The limit of the lag in bytes."""
+    """Return ``maximum_lag_on_failover`` in bytes."""
     value = DEFAULT_MAXIMUM_LAG if isinstance(dynamic, Unknown) else dynamic.get("maximum_lag_on_failover")
     try:
         return DEFAULT_MAXIMUM_LAG if value is None else int(value)

@@ -1,13 +1,14 @@
-"""A standby cluster is promoted, and a cluster that takes writes becomes a standby of another (spec lifecycle 7.4).
+"""Promotes a standby cluster, or demotes a cluster to a standby (spec lifecycle 7.4).
 
-Invariant: of two clusters with the same data one takes writes at most, and neither gives up a row that the other lacks.
+Invariant: at most one of two clusters with the same data accepts writes, and neither discards a row that the other
+lacks.
 
-* ``spec.standby`` has left the manifest: the cluster is promoted once its source takes no writes any more, and all that
-  the source wrote has arrived. A source that does not answer and sends nothing counts as gone.
-* ``spec.standby`` has come: the cluster follows a server that follows it closely, and no other. Patroni stops
-  PostgreSQL in order, which sends the other side the rest.
+* ``spec.standby`` was removed: the cluster is promoted once its source no longer accepts writes and all of its WAL has
+  arrived. A source that is unreachable and sends no WAL counts as gone.
+* ``spec.standby`` was added: the new source must be a caught-up replica of this cluster. Patroni shuts PostgreSQL down
+  cleanly, which sends it the remaining WAL.
 
-What holds this back is said with the command that does it all the same (:mod:`pgherd.plan.operations.cluster_role`).
+If the change is blocked, the message names the command that forces it (:mod:`pgherd.plan.operations.cluster_role`).
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ LOOK_AGAIN = 5.0
 
 @dataclass(frozen=True)
 class RoleChange:
-    """``host``: of the source that is left or will be followed; empty for an archive. ``patch`` tells Patroni."""
+    """A promotion or demotion with its Patroni ``patch``. ``host`` is the old or new source; empty for an archive."""
 
     promotes: bool
     host: str
@@ -42,7 +43,7 @@ class RoleChange:
 
 
 def role_change(observed: Observed, context: Context) -> RoleChange | None:
-    """What the manifest asks for; None when the cluster has the role that it shall have, or Patroni is silent."""
+    """Return the change that the manifest requires; None if there is none or Patroni is unreachable."""
     patroni = observed.patroni
     if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
         return None
@@ -55,7 +56,7 @@ def role_change(observed: Observed, context: Context) -> RoleChange | None:
 
 
 def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Tell Patroni, or say what stands in the way."""
+    """Change the role of the cluster, or report why that is not safe yet."""
     change = role_change(cluster.observed, cluster.context)
     if change is None:
         return
@@ -81,12 +82,12 @@ def change_step(cluster: Cluster, change: RoleChange, reason: str) -> ChangeClus
 
 
 def _name(cluster: Cluster, change: RoleChange) -> str:
-    """The source as a person knows it."""
+    """Return the source's cluster name, or else its host."""
     return cluster.observed.source_cluster.name or change.host
 
 
 def _promotion(cluster: Cluster, change: RoleChange) -> str:
-    """Why the standby must not take writes yet; empty when it may."""
+    """Return why the standby cluster must not be promoted yet; empty if it may."""
     leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
     if leader is None or not leader.is_healthy:
         return "no healthy member leads the standby cluster"
@@ -105,7 +106,7 @@ def _promotion(cluster: Cluster, change: RoleChange) -> str:
 
 
 def _demotion(cluster: Cluster, change: RoleChange) -> str:
-    """Why the cluster must not give up its writes; empty when it may."""
+    """Return why the cluster must not be demoted yet; empty if it may."""
     leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
     if leader is None or not leader.is_healthy:
         return "there is no healthy primary"

@@ -1,16 +1,15 @@
-"""The leader lock of a dead primary is given up, so that nobody waits until it expires.
+"""Releases the leader lock of a dead primary, so that failover does not wait for the lock to expire.
 
-Patroni lets another member lead ``ttl`` seconds after the last renewal, because it cannot know whether the holder
-lives. Kubernetes can: a kubelet reports that a container has ended when the last of its processes has.
+Patroni waits ``ttl`` seconds after the last renewal, because it cannot know whether the holder is alive. Kubernetes
+can: the kubelet reports a container as terminated once its last process has exited.
 
-Invariant: a lock is taken only from a holder that is certainly dead. Its pod's container has ended, by the report of
-its own node, and the lock was not renewed after that. Both times are read from the clock of that node. The patch names
-the version of the lock that was seen, so one that anybody has written since stays. A pod that is gone, or on a node
-that is not heard, proves nothing.
+Invariant: the lock is released only if its holder is certainly dead. Its node has reported the container as terminated,
+and the lock was not renewed after that. Both times come from that node's clock. The patch is conditional on the lock's
+resource version. A deleted pod or an unreachable node is no proof.
 
-It is done only where it costs no row: commits wait for a synchronous standby, and only such a one can take over. With
-asynchronous replication the container that is started again has all rows and a replica may not; there the lock is left
-to expire, unless the manifest says ``fastFailover``.
+By default this requires synchronous replication, where only a standby with every commit can be promoted. With
+asynchronous replication the restarted container may have rows that the replicas lack, so the lock is left to expire
+unless the manifest sets ``fastFailover``.
 """
 
 from __future__ import annotations
@@ -26,11 +25,11 @@ from pgherd.plan.steps import PatchObject
 
 POSTGRES = "postgres"
 SECOND = timedelta(seconds=1)
-"""What Kubernetes cuts off a time. No member starts and leads within it."""
+"""Resolution of Kubernetes timestamps. No member can restart and take the lock within it."""
 
 
 def plan_dead_leader(observed: Observed, *, fast: bool) -> Iterator[PatchObject]:
-    """At most one step. Of ``observed`` only pods and Patroni's objects are read; ``fast``: rows may be lost."""
+    """Yield at most one step, using only pods and Patroni's objects. ``fast`` accepts the loss of rows."""
     name = observed.key.name
     for kind, lock_name in (("ConfigMap", f"{name}-leader"), ("Endpoints", name)):
         lock = observed.child(kind, lock_name)
@@ -58,7 +57,7 @@ def _is_dead(observed: Observed, holder: str, lock: View) -> bool:
 
 
 def _end(pod: Pod | None) -> datetime | None:
-    """When the latest container that has ended did; another may run since."""
+    """Return when the PostgreSQL container last terminated. It may have restarted since."""
     status = pod.container(POSTGRES) if pod is not None else None
     if status is None:
         return None
@@ -75,7 +74,7 @@ def _time(text: str | None) -> datetime | None:
 
 
 def _may_move(observed: Observed, holder: str, kind: str, *, fast: bool) -> bool:
-    """Whether another member can take over now, with every acknowledged row."""
+    """True if another member can be promoted now, without losing acknowledged rows unless ``fast`` allows it."""
     dynamic = json.loads(_annotations(observed, kind, "config").get("config") or "{}")
     if dynamic.get("pause") or dynamic.get("standby_cluster"):
         return False

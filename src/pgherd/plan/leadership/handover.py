@@ -1,8 +1,7 @@
-"""Handing the leadership over: every plan that moves it does so here.
+"""Builds the switchover step for every concern that changes the leader.
 
-Invariant: whatever the reason is, the new leader has all acknowledged rows, and will not have to hand over again
-itself. So the choice joins what Patroni says of the members (:mod:`pgherd.plan.leadership.candidates`) with what their
-pods and nodes say.
+Invariant: the new leader has all acknowledged rows and will not need another switchover itself. The choice therefore
+combines Patroni's view (:mod:`pgherd.plan.leadership.candidates`) with the state of pods and nodes.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from pgherd.plan.steps import Switchover
 def hand_over(
     observed: Observed, patroni: PatroniCluster, reason: str, avoid: Mapping[str, str] = MappingProxyType({})
 ) -> Switchover | NoCandidate:
-    """The switchover from the present leader, or why there is none. ``avoid``: further members, name → why not."""
+    """Return a switchover, or why none is possible. ``avoid`` maps further excluded members to a reason."""
     leader = observed.leader
     if leader is None:
         return NoCandidate("the cluster has no leader", {})
@@ -37,10 +36,10 @@ def hand_over(
 
 
 def unfit(observed: Observed) -> dict[str, str]:
-    """Members that must not get the leadership, whatever Patroni says of them: name → why.
+    """Return the members that must not be promoted regardless of Patroni's view, each with a reason.
 
-    It names members for as long as their pods exist, and says of a dead one what was true when it was last heard. And
-    who hands over to a member on a node that is about to go has to hand over again, maybe back, and so on for ever.
+    Patroni lists a dead member with its last known state as long as the pod exists. A member on a draining node would
+    need another switchover, and the leader could bounce between such nodes forever.
     """
     unfit_members = {}
     for instance in observed.instances:
@@ -54,6 +53,8 @@ def unfit(observed: Observed) -> dict[str, str]:
 
 
 def _runs_without_streaming(instance: Instance) -> bool:
-    """What the leader wrote since this member's base backup would be lost with a switchover. Its lag is no warning,
-    because the leader tells its position only once in a while."""
+    """True if the member is not streaming yet, so a switchover would lose the writes since its base backup.
+
+    Its lag does not show this, because the leader publishes its position only periodically.
+    """
     return instance.member is not None and instance.member.state == "running" and not instance.streams

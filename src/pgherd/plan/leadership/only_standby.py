@@ -1,8 +1,8 @@
-"""The member without which nobody can write.
+"""Identifies the last standby that can confirm commits.
 
-With ``synchronous_mode_strict`` a primary commits nothing alone: while no standby confirms, all writes wait (Patroni's
-documentation, replication modes). So the last member that can confirm is no ordinary replica. It is restarted only when
-that cannot be avoided, after all others, and the plan says what it costs; it is never removed for good.
+With ``synchronous_mode_strict``, all writes block while no standby confirms them (Patroni's documentation, replication
+modes). The last such standby is therefore restarted only if necessary and after the other replicas, and the plan shows
+the write pause. It is never scaled away.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pgherd.plan.leadership.candidates import is_synchronous
 
 
 def is_only_standby(observed: Observed, name: str) -> bool:
-    """Whether all writes wait while this member is away."""
+    """True if all writes block while this member is down."""
     if not must_not_commit_alone(observed):
         return False
     confirming = [
@@ -32,7 +32,7 @@ def is_only_standby(observed: Observed, name: str) -> bool:
 
 
 def must_not_commit_alone(observed: Observed) -> bool:
-    """Whether the mode is on; a standby cluster takes no writes that could wait."""
+    """True if strict synchronous mode is on. Always false for a standby cluster, which accepts no writes."""
     patroni = observed.patroni
     if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown) or patroni.leader is None:
         return False

@@ -1,9 +1,8 @@
-"""A former primary leaves the service of the primary at once.
+"""Removes a stale primary from the primary Service.
 
-Patroni keeps the role of a member as a label on its pod, and the service selects by it. When the Patroni of a primary
-stands still, or its node is not heard any more, nobody takes that label away, and after a failover the service leads to
-two pods. So the operator takes it away as soon as another member itself says that it is the primary. Patroni writes it
-again when it is back.
+The Service selects pods by a role label that Patroni maintains. If the primary's Patroni hangs or its node is
+unreachable, the label stays, and after a failover the Service routes to two pods. The operator removes the label as
+soon as another member reports itself as primary. Patroni sets the label again when it recovers.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ PRIMARY = "master"
 
 
 def former_primaries(observed: Observed) -> list[Instance]:
-    """Pods that still bear the role of the primary although another member leads, and whose own Patroni is silent."""
+    """Return the unresponsive pods that still have the primary label while another member is the primary."""
     leader = observed.leader
     if leader is None or leader.role != PRIMARY or leader.status is None or leader.status.role != "primary":
         return []
@@ -32,7 +31,7 @@ def former_primaries(observed: Observed) -> list[Instance]:
 
 
 def plan_former_primaries(cluster: Cluster) -> Iterator[PatchObject]:
-    """Take the label away from exactly the pods that were seen."""
+    """Remove the role label from each stale primary, conditional on the pod's uid."""
     leader = cluster.observed.leader
     for instance in former_primaries(cluster.observed):
         yield PatchObject(

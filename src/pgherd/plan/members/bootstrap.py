@@ -1,8 +1,8 @@
-"""Reports a first start that does not come about, and what a person can do. Nothing else reports it.
+"""Reports a bootstrap that is stuck, with advice on finding the cause.
 
-Patroni asks the API server before it does anything else, and waits for ever while the server refuses; its own port
-stays closed. The operator may read neither the rights of the pods' account nor the log of a pod. So it names what it
-sees (a container that runs for long, no object of Patroni, no role on any pod) and how to look further.
+Patroni first contacts the API server, and retries forever if it is refused, without opening its own port. The operator
+can read neither the service account's permissions nor pod logs. It therefore detects the symptoms: a long-running
+container, no Patroni objects and no role label on any pod.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.volumes.kept_data import is_initialized
 
 PATIENCE = 180.0
-"""Seconds from the start of a pod; without a fault Patroni's first object is there after a few."""
+"""Seconds after a pod's start. Patroni normally creates its first object within a few seconds."""
 
 
 def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:

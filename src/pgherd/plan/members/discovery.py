@@ -1,10 +1,11 @@
-"""Where the members of a cluster find each other, and clients find them: it does not move under living pods.
+"""Rejects changes to the settings by which members find each other and clients find the members.
 
-Invariant: all pods of a cluster look for Patroni's state at one place, and bear the labels by which services, budgets
-and their StatefulSet select them. A configuration that says otherwise (``kubernetes_use_configmaps``, ``etcd_host``,
-the labels) would reach pod after pod: half of the members would see a cluster without a leader, and services would
-select nobody. So all that depends on it is left as it is, and the option is named. A cluster of one pod may move,
-because that pod ends before the next one begins; so may one without pods.
+Invariant: all pods of a cluster use the same store for Patroni's state, and have the labels that their Services,
+disruption budgets and StatefulSet select. A change to ``kubernetes_use_configmaps``, ``etcd_host`` or the labels would
+reach one pod at a time. Some members would see no leader, and Services would select no pod. All dependent objects are
+therefore left unchanged, and the option is reported.
+
+The change is allowed for a cluster with at most one pod, because the old pod stops before the new one starts.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _CURE = "set it back; it can be changed while every cluster has one pod, or none
 
 
 def plan_place(cluster: Cluster) -> Iterator[Step]:
-    """No step. Raises ManifestError when the configuration would move a cluster of several pods."""
+    """Raise ManifestError if these settings change for a cluster with several pods. Yields no steps."""
     current = cluster.observed.statefulset
     if current is None:
         return
@@ -39,7 +40,7 @@ def plan_place(cluster: Cluster) -> Iterator[Step]:
 
 
 def moves(present: Manifest, desired: Manifest) -> list[Fault]:
-    """What is wrong with changing the one StatefulSet into the other; nothing where at most one pod is concerned."""
+    """Return a problem for each setting that differs between two StatefulSets; none for at most one pod."""
     old_place, new_place = _place(present["spec"]), _place(desired["spec"])
     if max(present["spec"]["replicas"], desired["spec"]["replicas"]) <= 1:
         return []
@@ -47,13 +48,13 @@ def moves(present: Manifest, desired: Manifest) -> list[Fault]:
     return [
         Fault(f"configuration.{option}", problem, _CURE)
         for option in new_place
-        # What one of them does not say is not known to differ.
+        # A setting that is missing on either side is not known to differ.
         if None not in (old_place[option], new_place[option]) and old_place[option] != new_place[option]
     ]
 
 
 def _place(spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Option → what the pods have of it. That etcd is elsewhere now is its own matter: it may be the same etcd."""
+    """Return the pods' value of each option. The etcd address is ignored, because a new one may be the same etcd."""
     containers = spec["template"]["spec"].get("containers", ())
     environment = {
         variable["name"]: variable.get("value", "")

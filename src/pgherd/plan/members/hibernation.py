@@ -1,13 +1,13 @@
-"""A cluster that sleeps (``spec.hibernated``), and how it wakes.
+"""Hibernates a cluster (``spec.hibernated``) and wakes it up.
 
-Invariant: the member that wakes first has every acknowledged row. Patroni lets any member lead that lags by less than
-``maximum_lag_on_failover`` when no other one answers, and a StatefulSet starts member 0 first. So members go from the
-top, the leadership is handed to member 0 before, and member 0 goes last and alone. It also wakes alone: others start
-once it leads.
+Invariant: the member that starts first has every acknowledged row. If no other member responds, Patroni promotes any
+member within ``maximum_lag_on_failover``, and a StatefulSet starts member 0 first. The cluster therefore switches over
+to member 0, scales down from the top and stops member 0 last. On wake-up, the others start only after member 0 is the
+leader.
 
-That it was so is written on the claim of member 0 (:data:`ASLEEP`) before that member ends. So a crash at any moment
-leaves either a member that runs or the mark, and the mark outlives a StatefulSet that is made anew meanwhile. A cluster
-whose members ended in another way has no mark, and all of its members start together.
+The claim of member 0 is annotated (:data:`ASLEEP`) before that member stops. A crash leaves either a running member or
+the annotation, which also survives a replacement of the StatefulSet. A cluster that was stopped in another way has no
+annotation, and all of its members start together.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 
 ASLEEP = "pgherd.io/asleep"
-"""Annotation of the claim of member 0: it led when the cluster went to sleep, and nobody has led since."""
+"""Annotation on the claim of member 0: it was the leader at hibernation, and there has been no leader since."""
 
 
 def wakes_alone(cluster: Cluster) -> bool:
-    """Whether member 0 has to lead before another member may start."""
+    """True if member 0 must become the leader before other members start."""
     leader, claim = cluster.observed.leader, _claim(cluster)
     return claim is not None and ASLEEP in claim.metadata.annotations and (leader is None or not leader.is_healthy)
 

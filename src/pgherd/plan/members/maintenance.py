@@ -1,13 +1,6 @@
-"""What is done to living members: dynamic configuration, restarts, pods made anew. In this order, one at a time.
+"""Applies configuration to running members: patches Patroni's dynamic configuration and restarts PostgreSQL.
 
-Invariant: a pass holds at most one step that a client can notice, and it comes after everything that makes it
-unnecessary or safer. First the leadership leaves a node that goes, then the number of members changes. A restart for a
-parameter is not asked for while a configuration change is on its way, and no healthy pod is made anew while a restart
-is pending (spec lifecycle 3.2, 9.7 rule 2), but for smaller values, which come last
-(:mod:`pgherd.plan.members.restart_order`). A restart that waits for a sick member does not keep that one's pod from
-being mended.
-
-So each concern here asks those before it whether they act in this pass; it does so only when it has something to do.
+:mod:`pgherd.plan.disturbance` decides whether these steps may run in a pass.
 """
 
 from __future__ import annotations
@@ -43,7 +36,7 @@ LONG_AGO = datetime.fromtimestamp(0, UTC)
 
 
 def plan_configuration(cluster: Cluster) -> Iterator[Step]:
-    """The difference between Patroni's dynamic configuration and the wanted one."""
+    """Patch Patroni's dynamic configuration where it differs from the desired one."""
     if plan_scale(cluster).disturbs:
         yield Wait(reason="the number of members changes first", seconds=LOOK_AGAIN)
         return
@@ -55,10 +48,10 @@ def plan_configuration(cluster: Cluster) -> Iterator[Step]:
     dropped = dropped_keys(cluster.observed, cluster.context)
     patch = in_time(cluster, configuration_patch(cluster.context, patroni.dynamic, dropped), patroni.dynamic)
     if role_change(cluster.observed, cluster.context) is not None:
-        del patch[SECTION]  # a concern of its own, because it asks the source first
+        del patch[SECTION]  # a separate concern, which checks the source first
     if not patch:
         return
-    # The member that is asked hears of it first. It is the primary, on whose restart others may have to wait.
+    # The member that receives the patch loads it first. Prefer the primary, because others may wait for its restart.
     running = [instance for instance in cluster.observed.instances if instance.running]
     yield PatchDynamicConfiguration(
         reason="the manifest asks for other values",
@@ -74,7 +67,7 @@ def plan_configuration(cluster: Cluster) -> Iterator[Step]:
 
 
 def plan_restarts(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The next member that has to be restarted for a parameter."""
+    """Restart the next member that has a pending restart."""
     patroni = cluster.observed.patroni
     pending = restart_order(patroni) if isinstance(patroni, PatroniCluster) else ()
     if not pending or _is_busy(cluster):
@@ -84,17 +77,17 @@ def plan_restarts(cluster: Cluster) -> Iterator[Step | Blocked]:
         instance = next((instance for instance in cluster.observed.instances if instance.name == member.name), None)
         if instance is None or instance.terminating or instance.name in outdated:
             if member.is_leader:
-                return  # those that come after it gain nothing before it
-            continue  # its pod is gone, or about to be made anew, which restarts it too
+                return  # the remaining members must restart after the leader
+            continue  # its pod is gone or will be recreated, which also restarts PostgreSQL
         if instance.ordinal >= live_replicas(cluster):
             continue  # it is being removed
         if instance.status is None:
-            # It may be a new pod, which has the new values already; and nobody else could restart it.
+            # It may be a new pod that already has the new values. Also, only its own Patroni can restart it.
             yield Wait(reason=f"{member.name} is asked whether it needs a restart once it answers", seconds=LOOK_AGAIN)
             return
         if not instance.status.pending_restart:
-            continue  # it has been restarted, and the others have not heard of it yet
-        # What the others know of it may be older than its last restart.
+            continue  # already restarted; the cluster view is stale
+        # The cluster view may predate its last restart.
         member = replace(member, pending_changes=instance.status.pending_changes or member.pending_changes)
         if only_decreases(member):
             if outdated:
@@ -120,7 +113,7 @@ def plan_rolling_update(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
-    """Until a replica can take over smaller values from its primary; None for the primary itself."""
+    """Wait until the replica has replayed the primary's decreased values; None if no wait is needed."""
     leader, resource = cluster.observed.leader, cluster.observed.resource
     if leader is None or leader is replica:
         return None

@@ -1,14 +1,14 @@
-"""The primary leaves a node before the node goes: by a switchover, while its clients lose a second or so.
+"""Switches over when the primary's node is drained, which interrupts clients for about a second.
 
-Invariant: only the leadership moves, to a member that has every acknowledged row and is not about to go itself (see
-:mod:`pgherd.plan.leadership.candidates`); no pod is deleted here. The disruption budget keeps the primary from being
-evicted, so a drain waits for this, and ends once the pod has become a replica's (spec lifecycle 8.4, 8.5). A single
-member has nobody to hand over to: its database is gone until its pod runs elsewhere. So it is moved only while a
-maintenance window is open, or a person says so (spec lifecycle W-35), as a rolling update of one
-(:mod:`pgherd.plan.members.rolling_update`).
+Invariant: no pod is deleted here. The new leader has every acknowledged row and is not about to be removed itself
+(:mod:`pgherd.plan.leadership.candidates`). The disruption budget protects the primary from eviction, so the drain waits
+until its pod has become a replica (spec lifecycle 8.4, 8.5).
 
-This comes before everything else that clients notice, and asks for nothing but Patroni: neither a manifest that cannot
-be built nor an object that is refused keeps the primary on a node that goes.
+A single member cannot switch over, and its database is down until its pod runs elsewhere. It is moved only in a
+maintenance window or on request (spec lifecycle W-35), by :mod:`pgherd.plan.members.rolling_update`.
+
+The switchover depends only on Patroni. Neither an unusable manifest nor a rejected object keeps the primary on a
+draining node.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 
 
 def plan_departure(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """A switchover, or why there is none yet; nothing when the primary's node stays, or no member is to stay."""
+    """Switch over from a draining node, or report why not. Does nothing for a cluster that is scaling to zero."""
     observed, replicas = cluster.observed, replica_count(cluster.context)
     leader, patroni = observed.leader, observed.patroni
     if leader is None or not isinstance(patroni, PatroniCluster) or leader.node not in observed.leaving or not replicas:
@@ -56,7 +56,7 @@ def plan_departure(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def moves_alone(cluster: Cluster, instance: Instance) -> bool:
-    """Whether this is the only member, on a node that goes, and may be made anew on another one now."""
+    """True if this is the only member, its node is draining, and it may be moved now."""
     observed = cluster.observed
     return (
         len(observed.instances) == 1
@@ -77,7 +77,7 @@ def _why_it_stays(cluster: Cluster, subject: str) -> Blocked:
 
 
 def _has_no_other_place(cluster: Cluster) -> str:
-    """Why a new pod would not run elsewhere: its database would be away for nothing, or for long."""
+    """Return why a new pod might not run on another node, which would make the outage pointless or long."""
     if not cluster.observed.staying:
         return "there is no other node that could take it"
     for toleration in tolerations(cluster.context):

@@ -1,12 +1,12 @@
-"""Annotations of the pod template on living pods: set without a restart (spec objects 14.3).
+"""Patches the template's annotations onto running pods, without a restart (spec objects 14.3).
 
-Only keys of the template are looked at; what Patroni and others wrote stays. A key that left the template is taken away
-while the template of the StatefulSet still has it: so such a patch is a concern of its own, before the StatefulSet is
-written, which waits when it fails, and a crash between the two forgets nothing. Nothing waits for a new annotation. The
-patch names the very pod that was seen: another one of its name was made from another template.
+Only the template's keys are managed. A removed key is known only while the live StatefulSet still has it. Removals are
+therefore a separate concern that must succeed before the StatefulSet is written, which makes a crash in between safe.
+New annotations block nothing. Patches are conditional on the pod's uid, because a replacement pod may have another
+template.
 
-A pod of another operator has no digest of its template. Once the StatefulSet is ours, it gets that of the template that
-it was taken over with, so that the next change of the template reaches it.
+The Zalando operator's pods have no template digest. They get one once pgherd has written the StatefulSet, so that later
+template changes reach them.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ from pgherd.plan.comparison.template import is_written, template_of
 from pgherd.plan.steps import PatchObject, Step
 
 Changes = dict[str, str | None]
-"""Annotation → value; None takes it away."""
+"""Annotation → value; None removes it."""
 
 
 def plan_dropped_annotations(cluster: Cluster) -> Iterator[Step]:
-    """The pods that have an annotation which left the template."""
+    """Patch the pods that have an annotation that was removed from the template."""
     return (_patch(cluster, pod, changes) for pod, changes in _changes(cluster) if None in changes.values())
 
 
 def plan_new_annotations(cluster: Cluster) -> Iterator[Step]:
-    """The pods that only lack something."""
+    """Patch the pods that only need annotations added or updated."""
     return (_patch(cluster, pod, changes) for pod, changes in _changes(cluster) if None not in changes.values())
 
 

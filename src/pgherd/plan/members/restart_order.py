@@ -1,18 +1,16 @@
-"""In which order members with a pending restart are restarted (spec lifecycle 3.7, W-14).
+"""Orders the members that have a pending restart (spec lifecycle 3.7, W-14).
 
-PostgreSQL refuses to run a hot standby with smaller values of five parameters than its primary wrote into WAL. An
-increase must therefore reach the replicas first and a decrease the primary first. Apart from that replicas come first:
-a value with which a server does not start is then found out on a replica. Synchronous standbys are the last of the
-replicas: commits wait until another member has taken the place of one, which would have to be restarted in its turn.
+A hot standby cannot run with lower values of five parameters than its primary wrote to WAL. Increases must therefore
+reach the replicas first, and decreases the primary first. For other parameters replicas go first, so that a bad value
+breaks only a replica. Synchronous standbys are the last replicas: commits block until another member replaces one, and
+that member should not need a restart afterwards.
 
-A replica comes up with the values that its data were last written with, if those are larger. So smaller values come
-last of all: when no pod is to be made anew any more, the primary is restarted for them, and a minute later the
-replicas, one after another. A replica that was restarted earlier would come up as it is, again and again.
+A replica starts with the values recorded in its data if these are higher, so restarting it early for a decrease has no
+effect. Decreases therefore come last: after any rolling update the primary restarts, and a minute later the replicas
+follow one by one.
 
-The order is decided anew each time, from what is pending on each member; nothing is remembered. A mixture of increases
-and decreases goes replicas, primary, and then what is still pending on the replicas, which are only decreases. In a
-standby cluster the primary is another cluster's, and its values are the least that count here. Nobody is restarted
-there for a smaller one alone.
+Each pass computes the order from the pending changes. With both increases and decreases, it is replicas, primary,
+replicas again. A standby cluster cannot go below its source's values, so a decrease alone restarts none of its members.
 """
 
 from __future__ import annotations
@@ -23,8 +21,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, PatroniCluster, PendingChange
 
 AFTER_PRIMARY = timedelta(minutes=1)
-"""So long after a change every Patroni has heard of it, and so long after a start of the primary its replicas have
-replayed the values that it runs with, also on a busy machine."""
+"""Time for every Patroni to load a change, and for replicas to replay a restarted primary's values, even under load."""
 HOT_STANDBY_PARAMETERS = frozenset(
     {
         "max_connections",
@@ -37,7 +34,7 @@ HOT_STANDBY_PARAMETERS = frozenset(
 
 
 def restart_order(view: PatroniCluster) -> tuple[Member, ...]:
-    """The members to restart, first to last; the caller takes the first, and looks again when it is back."""
+    """Return the members to restart, in order. Each pass restarts only the first."""
     follows = view.leader is not None and view.leader.role is MemberRole.STANDBY_LEADER
     members = sorted(view.members, key=lambda member: member.is_synchronous)
     pending = [member for member in members if member.pending_restart and not (follows and only_decreases(member))]
@@ -48,23 +45,23 @@ def restart_order(view: PatroniCluster) -> tuple[Member, ...]:
 
 
 def take_smaller_values_at(leader: Instance, since: datetime) -> datetime:
-    """From when on replicas that are restarted for smaller values come up with them.
+    """Return the earliest time at which restarting a replica applies decreased values.
 
-    ``since``: when the change began that is under way in this cluster. Before that the primary may call no restart
-    pending because its Patroni has not heard of the change, and its replicas would be restarted for nothing.
+    ``since`` is the start of the current change. Shortly after it, the primary may report no pending restart only
+    because its Patroni has not loaded the change yet.
     """
     started = datetime.fromisoformat(leader.started_at) if leader.started_at else since
     return max(since, started) + AFTER_PRIMARY
 
 
 def only_decreases(member: Member) -> bool:
-    """Whether everything that is pending is a smaller value of one of the five; False where Patroni does not say."""
+    """True if all pending changes decrease hot standby parameters. False if Patroni does not list them."""
     changes = member.pending_changes
     return bool(changes) and decreases(changes) == changes
 
 
 def decreases(changes: tuple[PendingChange, ...]) -> tuple[PendingChange, ...]:
-    """Smaller values of the five: a replica cannot take them over before its primary."""
+    """Return the decreases of hot standby parameters, which the primary must apply first."""
     return tuple(
         change for change in changes if change.parameter in HOT_STANDBY_PARAMETERS and _less(change.new, change.old)
     )

@@ -1,19 +1,18 @@
-"""Making outdated pods anew, one at a time, the leader last.
+"""Recreates outdated pods one at a time, the leader last. :mod:`pgherd.plan.members.causes` decides which are outdated.
 
-Invariant: a healthy copy is given up only while every other member is healthy, follows the leader's timeline and is
-close behind it, and no member is being added or removed; so at most one healthy copy is missing at any moment, and a
-broken template costs one replica, never two (spec lifecycle W-10). A pod that is certainly not healthy may go at once,
-unless another one is just being made: a corrected template mends a roll that got stuck. While Patroni cannot be asked,
-only a pod whose PostgreSQL container does not run is certain.
+Invariant: a healthy pod is deleted only if all other members are healthy and caught up on the leader's timeline, and
+the cluster is not scaling. At most one healthy copy is missing at a time, so a broken template costs one replica, never
+two (spec lifecycle W-10). A pod that is known to be unhealthy is deleted immediately unless another one is being
+recreated, so a corrected template unblocks a stuck rollout. While Patroni is unreachable, this applies only to pods
+whose PostgreSQL container is not running.
 
-No pod goes before the StatefulSet and its controller know the template that it is to come back from, and none while a
-Secret or another object is missing that pods need to start. A pod whose PostgreSQL runs also stays while Patroni is
-paused: a paused Patroni would not start PostgreSQL again.
+No pod is deleted before the StatefulSet controller has observed the new template, or while a Secret or another object
+that pods need is missing. A running pod is also kept while Patroni is paused, because Patroni would not start
+PostgreSQL again.
 
-The leader hands over to a member chosen by :mod:`pgherd.plan.leadership.candidates` and is made anew as a replica in a
-later pass. One that is not well is left alone as long as others could take over: it may hold rows that no other has,
-and Patroni either brings it back or moves the leadership. A cluster of one has nobody to hand over to: its pod is made
-anew in place.
+The leader switches over (:mod:`pgherd.plan.leadership.candidates`) and is recreated as a replica in a later pass. An
+unhealthy leader with replicas is left to Patroni, because it may hold rows that no replica has. The pod of a
+single-member cluster is recreated without a switchover.
 """
 
 from __future__ import annotations
@@ -61,7 +60,7 @@ def _leaves(cluster: Cluster, instance: Instance) -> str:
 
 
 def plan_rolling(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The next pod to make anew, or what it waits for; for a cluster with outdated pods."""
+    """Recreate the next outdated pod, or report why it has to wait."""
     statefulset, outdated_pods = cluster.statefulset, reasons(cluster)
     current = cluster.observed.statefulset
     being_written = any(isinstance(item, Apply | Delete) for item in plan_pods(cluster))
@@ -92,11 +91,11 @@ def plan_rolling(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def turn(instance: Instance) -> tuple[bool, bool, bool, bool, bool, int]:
-    """Key that sorts outdated pods into the order in which they go.
+    """Sort key for the order in which outdated pods are recreated.
 
-    Sick ones first: they cost nothing, and waiting for them would last for ever. Of those that do not run, the one that
-    led last comes last, because the others need it. Commits wait for a synchronous standby until another member has
-    taken its place: it comes after the others, or that would happen once more.
+    Unhealthy pods go first: deleting them costs nothing, and waiting for them could take forever. Among stopped pods,
+    the last primary goes first, because the others need it. A synchronous standby goes after the other replicas, so
+    that commits wait for a new synchronous standby only once.
     """
     return (
         instance.is_leader,
@@ -118,7 +117,7 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
 
 
 def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, str], desired: int) -> str:
-    """Why this pod must not go now; empty when it may. ``outdated_pods`` names the pods that are outdated too."""
+    """Return why this pod must not be deleted now; empty if it may."""
     observed = cluster.observed
     if observed.named.missing:
         return str(observed.named.missing)
@@ -136,7 +135,7 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
     if chosen.is_leader and others:
         return f"{chosen.name} leads and is not healthy; Patroni brings it back or lets another one take over"
     for member in others:
-        # An outdated sick one is next in line itself, it cannot be waited for.
+        # Do not wait for an unhealthy member that is outdated too: it is next in line.
         needed = member.name not in outdated_pods or (member.is_leader and chosen.running)
         if needed and not member.is_healthy:
             return f"{member.name} is not healthy{trouble_of(member)}"
@@ -144,7 +143,7 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
 
 
 def _unsafe(cluster: Cluster, others: list[Instance], desired: int) -> str:
-    """Why a healthy copy must not be given up now."""
+    """Return why no healthy member may be taken down now; empty if one may."""
     observed = cluster.observed
     current = live_replicas(cluster)
     if desired < current:
@@ -171,5 +170,5 @@ def _unsafe(cluster: Cluster, others: list[Instance], desired: int) -> str:
 
 
 def trouble_of(instance: Instance) -> str:
-    """What Kubernetes says about it, in brackets; empty when it says nothing."""
+    """Return the pod's problem as reported by Kubernetes, in parentheses; empty if there is none."""
     return f" ({instance.trouble})" if instance.trouble else ""

@@ -1,11 +1,14 @@
-"""Changing the number of members.
+"""Scales the number of members.
 
-Invariant: the leader survives, and as many healthy copies as are wanted. Growing is done at once, but for members
-without data beside those that have some from before (:mod:`pgherd.plan.volumes.kept_data`). Shrinking goes one member
-at a time from the top, because a StatefulSet always removes the highest ordinal: when that is the leader, it hands the
-leadership to a member that stays first; while nobody can say who leads, nobody is removed (spec lifecycle W-13). A
-StatefulSet that is missing is made as large as its pods need, so it adopts them all. Zero is a person's clear word and
-is done at once. A cluster that goes to sleep shrinks to member 0 first (:mod:`pgherd.plan.members.hibernation`).
+Invariant: the leader and the desired number of healthy copies survive.
+
+Scaling up is immediate, except that members with retained data start before empty ones
+(:mod:`pgherd.plan.volumes.kept_data`). Scaling down removes one member at a time, and a StatefulSet always removes the
+highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is unknown
+(spec lifecycle W-13).
+
+A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
+immediate. Hibernation first scales down to member 0 (:mod:`pgherd.plan.members.hibernation`).
 """
 
 from __future__ import annotations
@@ -33,9 +36,9 @@ STILL_THERE = "the member removed last is still there"
 
 @dataclass(frozen=True)
 class Scale:
-    """``replicas`` is what the StatefulSet may have now; ``items`` are the steps and blocks on the way to more.
+    """The StatefulSet's ``replicas`` for this pass, and the ``items`` that prepare or block further scaling.
 
-    ``disturbs``: a member goes, or the leadership moves, in this pass.
+    ``disturbs`` is true if a member is removed or the leader changes in this pass.
     """
 
     replicas: int
@@ -44,7 +47,7 @@ class Scale:
 
 
 def live_replicas(cluster: Cluster) -> int:
-    """How many members the StatefulSet keeps; without one, how many it would need to keep the pods that are there."""
+    """Return the StatefulSet's replica count, or the count that covers all pods if it is missing."""
     statefulset = cluster.observed.statefulset
     if statefulset is not None:
         return statefulset.spec.replicas
@@ -52,7 +55,7 @@ def live_replicas(cluster: Cluster) -> int:
 
 
 def plan_scale(cluster: Cluster) -> Scale:
-    """The next number of replicas on the way from the live number to the wanted one."""
+    """Return the next step from the live replica count towards the desired one."""
     current, desired = live_replicas(cluster), replica_count(cluster.context)
     if cluster.postgresql.spec.hibernated and current:
         return _fall_asleep(cluster, current)
@@ -67,7 +70,7 @@ def plan_scale(cluster: Cluster) -> Scale:
 
 
 def _fall_asleep(cluster: Cluster, current: int) -> Scale:
-    """To member 0, which then has every row, and from there to none."""
+    """Scale down to member 0, which then has every row, and then to zero."""
     if operation := disturbing_operation(cluster):
         reason = f"PostgresOperation {operation} goes first"
         return Scale(current, (Wait(reason=reason, seconds=LOOK_AGAIN),))
@@ -114,7 +117,7 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
 
 
 def _needs_standby(observed: Observed) -> str:
-    """Why a primary does not stay alone; empty when it may."""
+    """Return why the primary cannot run without a standby; empty if it can."""
     patroni = observed.patroni
     if isinstance(patroni, PatroniCluster) and isinstance(patroni.dynamic, Unknown):
         return "Patroni does not say whether it commits without a standby"
@@ -124,8 +127,7 @@ def _needs_standby(observed: Observed) -> str:
 
 
 def _is_needed(observed: Observed, last: int, desired: int) -> str:
-    """Why the member with the highest ordinal, ``last``, stays for now: it is a healthy copy, and without it there were
-    fewer than are wanted. Empty when it may go."""
+    """Object if removing member ``last`` would leave fewer healthy copies than desired; otherwise return empty."""
     healthy = {instance.ordinal for instance in observed.instances if instance.is_healthy}
     if last not in healthy or len(healthy) > desired:
         return ""

@@ -1,9 +1,8 @@
-"""The StatefulSet: written in place where Kubernetes allows it, replaced where it does not.
+"""Updates the StatefulSet in place, or replaces it if an immutable field changes.
 
-Invariant: no pod is ended by writing here. The update strategy is ``OnDelete``, and a replacement (a changed claim
-template, selector or pod management policy) deletes the StatefulSet with its pods orphaned and makes it anew in the
-next pass; the new one adopts the pods by its selector. A crash between the two is mended by the next pass, which finds
-the StatefulSet missing.
+Invariant: neither restarts a pod. The update strategy is ``OnDelete``. For a new claim template, selector or pod
+management policy, the StatefulSet is deleted with its pods orphaned. The next pass creates it again, also after a
+crash, and it adopts the pods by its selector.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ def plan_pods(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _lacks_object(cluster: Cluster) -> Blocked | None:
-    """A pod that ends meanwhile would not start from a template that names a missing object."""
+    """Block a template that references a missing object, because a deleted pod could not start from it."""
     missing = cluster.observed.named.missing
     return Blocked(NEW_TEMPLATE, str(missing)) if missing else None
 

@@ -1,4 +1,4 @@
-"""The StatefulSet that the former operator wrote: in what it differs from ours, and whether its pods may stay."""
+"""Compares the Zalando operator's StatefulSet with the desired one, and decides whether its pods can stay."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from pgherd.plan.comparison.zalando_template import roll_reasons
 
 
 def pod_reasons(cluster: Cluster, current: StatefulSet) -> tuple[str, ...]:
-    """Why the pods of a StatefulSet without our digest must be made anew; empty when they may stay."""
+    """Return why the pods of a StatefulSet without our digest must be recreated; empty if they can stay."""
     lazy = bool(cluster.config.enable_lazy_spilo_upgrade)
     return roll_reasons(fields(current.spec.template), cluster.statefulset["spec"]["template"], lazy=lazy)
 
 
 def statefulset_differences(cluster: Cluster, current: StatefulSet) -> tuple[str, ...]:
-    """Names of all fields of the reference's StatefulSet that must change."""
+    """Return the fields of the Zalando operator's StatefulSet that must change."""
     immutable = immutable_difference(current, cluster.statefulset)
     return (
         *filter(None, (immutable,)),
@@ -32,15 +32,15 @@ def statefulset_differences(cluster: Cluster, current: StatefulSet) -> tuple[str
 
 
 def is_unmarked(current: StatefulSet) -> bool:
-    """Whether another operator wrote its template: its pods cannot say what they were made from."""
+    """True if another operator wrote the template, so that its pods have no reliable digest."""
     return is_foreign(current) or not _digest(current)
 
 
 def unmarked_pods(cluster: Cluster, current: StatefulSet) -> Iterator[Instance]:
-    """The pods of such a StatefulSet that were made from its template as it is, as far as anybody knows.
+    """Yield the pods that are assumed to match the current template of such a StatefulSet.
 
-    After a way back the template may have the digest of an earlier one, because the reference changes it around our
-    annotations. The pods that it makes then have that digest, too.
+    After a rollback, the Zalando operator changes the template but keeps our annotations. The template and its new pods
+    then have the same stale digest.
     """
     for instance in cluster.observed.instances:
         if instance.template in ("", _digest(current)) and not instance.flagged and not instance.terminating:

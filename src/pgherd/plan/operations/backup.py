@@ -1,8 +1,7 @@
 """``Backup``: a full base backup now.
 
-Invariant: it is over when the members name another newest backup than before, or another failure, and no member works
-on the request. One member is asked. It keeps the name of the request, so that a repeated request makes no second
-backup.
+Invariant: the operation ends when the members report a new backup or a new failure, and none is working on the request.
+The request goes to one member, which stores its id, so repeating it takes no second backup.
 """
 
 from __future__ import annotations
@@ -19,12 +18,15 @@ from pgherd.plan.operations.steps import RequestBackup
 
 NAME = "base backup"
 HEARD_WITHIN = timedelta(seconds=30)
-"""Patroni tells what a member knows every ``loop_wait`` seconds. Pods of earlier releases ignore the name of a request,
-and would make another backup."""
+"""Delay before a request is repeated.
+
+Patroni publishes member state every ``loop_wait`` seconds, and pods of earlier releases ignore the request id and would
+take a second backup.
+"""
 
 
 def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """A replica that follows makes it, else the leader."""
+    """Take the backup on a streaming replica, or else on the leader."""
     patroni = cluster.observed.patroni
     if not isinstance(patroni, PatroniCluster):
         return pending("Patroni could not be asked")
@@ -52,7 +54,7 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
     if instance is None or not instance.is_healthy:
         return failed(f"{name} does not run any more")
-    # The operator may have died before it asked.
+    # The operator may have crashed before it sent the request.
     is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > HEARD_WITHIN
     again = (_request(operation, instance),) if is_late and not archive.wanted else ()
     progress = f": {archive.progress}" if archive.progress else ""

@@ -1,7 +1,7 @@
-"""``Promote`` and ``Demote``: the role of a cluster changes although its source could not be asked, or objects.
+"""``Promote`` and ``Demote``: force a change of the cluster's role, skipping the checks of its source.
 
-The operator does by itself what loses nothing (:mod:`pgherd.plan.leadership.cluster_role`). Here a person has decided:
-two clusters go on apart, or what a former primary wrote alone is given up.
+The operator makes safe changes automatically (:mod:`pgherd.plan.leadership.cluster_role`). Here the user accepts that
+two clusters diverge, or that the old primary's unreplicated writes are lost.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ NAME = "change the role"
 
 
 def promote(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """A standby cluster takes writes."""
+    """Make a standby cluster accept writes."""
     if cluster.postgresql.spec.standby is not None:
         return failed("spec.standby is in the manifest, which would undo it; take it out first")
     return _change(cluster, operation, MemberRole.LEADER)
 
 
 def demote(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """A cluster that takes writes follows what ``spec.standby`` names."""
+    """Make the cluster replicate from the source in ``spec.standby``."""
     if cluster.postgresql.spec.standby is None:
         return failed("spec.standby names nobody to follow")
     return _change(cluster, operation, MemberRole.STANDBY_LEADER)
@@ -40,7 +40,7 @@ def _change(cluster: Cluster, operation: PostgresOperation, wanted: MemberRole) 
         if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is wanted:
             return succeeded(f"{leader.name} {'follows its source' if follows else 'takes writes'}")
         return running("Patroni changes the role of the cluster")
-    # A section that no manifest had was written by a person, who now wants it gone.
+    # A standby section that was never in the manifest was added by hand. The user now asks to remove it.
     change = role_change(cluster.observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
     step = None if operation.step(NAME) else OperationStep(name=NAME)
     reason = f"PostgresOperation {operation.metadata.name} asks for it"

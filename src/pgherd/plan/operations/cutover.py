@@ -1,8 +1,8 @@
-"""Another version of PostgreSQL follows beside the living one, by logical replication, and takes over.
+"""The cutover of a logical upgrade, in which the new version replaces the running one.
 
-Everything before that moment is the pods' work, and clients notice nothing of it
-(``pgherd_instance.logical_upgrade``): the primary's pod has the new version follow, and then each replica's pod makes a
-standby of it. The moment is the operator's: it waits for a maintenance window, and has the clients of the pooler wait.
+The pods prepare it without affecting clients (``pgherd_instance.logical_upgrade``). The primary's pod replicates
+logically to the new version, and each replica's pod creates a standby of it. The operator triggers the cutover: it
+waits for a maintenance window and pauses the pooler.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ COPIES = "replicas get the new version"
 
 
 def is_logical(operation: PostgresOperation) -> bool:
-    """Whether the new version follows the living one first."""
+    """True if the upgrade uses logical replication."""
     return operation.spec.arguments.get("strategy") == "logical"
 
 
 def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name: str) -> Progress:
-    """The new version follows closely. Replicas copy it, and it takes over in the next window: the step ``name``."""
+    """Copy the caught-up new version to the replicas, then cut over in the next window, as the step ``name``."""
     leader, version = cluster.observed.leader, operation.spec.arguments["to"]
     if leader is None or not leader.is_healthy:
         return running(message)
@@ -66,7 +66,7 @@ def _copies(
 
 
 def given_up(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:
-    """The operation fails, and the pods end what they prepare. The present version has served all the time."""
+    """Fail the operation and cancel the pods' preparations. The current version was never interrupted."""
     steps = tuple(
         GiveUp(reason=message, namespace=cluster.observed.key.namespace, member=instance.name, uid=instance.uid)
         for instance in cluster.observed.instances
@@ -78,7 +78,7 @@ def given_up(cluster: Cluster, operation: PostgresOperation, message: str) -> Pr
 def exchange(
     cluster: Cluster, operation: PostgresOperation, leader: Instance, version: str, *, returns: bool = False
 ) -> TakeOver:
-    """The step itself; asking twice does it once."""
+    """Return the cutover step, which is idempotent."""
     return TakeOver(
         reason=f"PostgresOperation {operation.metadata.name} asks for it",
         namespace=cluster.observed.key.namespace,
@@ -94,7 +94,10 @@ def exchange(
 def exchange_data(
     cluster: Cluster, operation: PostgresOperation, report: UpgradeReport | None
 ) -> Iterator[ExchangeData]:
-    """The member is ready, and waits for the poolers. It continues without an answer."""
+    """Trigger the swap once the member is ready and waits for the poolers to pause.
+
+    Without it, the member proceeds anyway.
+    """
     leader = cluster.observed.leader
     if leader is not None and report is not None and report.phase == "stop":
         yield ExchangeData(

@@ -1,8 +1,8 @@
-"""``Switchover`` and ``Failover``: the leadership moves because a person wants it to.
+"""``Switchover``, ``Failover``, ``Pause`` and ``Resume``: manual control over which member is the leader.
 
-A switchover follows the same rules as those that the operator begins itself (:mod:`pgherd.plan.leadership.handover`).
-A failover is the way out of a cluster without a leader: it may lose what the chosen member lacks, which the person has
-been told (``pgherd failover``). While a leader is well it is refused.
+A switchover follows the same rules as an automatic one (:mod:`pgherd.plan.leadership.handover`). A failover recovers a
+cluster without a leader, and is refused while the leader is healthy. It loses any rows that the chosen member lacks;
+``pgherd failover`` warns about this.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from pgherd.plan.steps import PatchDynamicConfiguration, Step, Switchover
 
 HAND_OVER = "hand over"
 DECIDED_WITHIN = timedelta(seconds=120)
-"""Patroni answers after 90 seconds at most (:mod:`pgherd.patroni.client`); whoever leads then goes on leading."""
+"""Patroni responds within 90 seconds (:mod:`pgherd.patroni.client`), so the result is final after this time."""
 
 
 def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """To the member ``to``, else to the best candidate."""
+    """Switch over to the member ``to``, or else to the best candidate."""
     if (begun := operation.step(HAND_OVER)) is not None:
         return _outcome(cluster, begun, _again(cluster, operation, begun))
     patroni, leader = cluster.observed.patroni, cluster.observed.leader
@@ -46,7 +46,7 @@ def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def fail_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """To the member ``to``, although nobody leads. A leader that is well again meanwhile keeps the leadership."""
+    """Promote the member ``to`` in a cluster without a leader. A leader that recovers first keeps its role."""
     to, leader = operation.spec.arguments.get("to", ""), cluster.observed.leader
     if (begun := operation.step(HAND_OVER)) is not None:
         is_led = leader is not None and leader.is_healthy
@@ -67,7 +67,7 @@ def fail_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _failover(cluster: Cluster, operation: PostgresOperation, to: str) -> Failover | None:
-    """None while the member does not run."""
+    """Return the failover step; None while the member is not running."""
     for instance in cluster.observed.instances:
         if instance.name == to and instance.address and instance.running:
             return Failover(reason=_reason(operation), member=to, address=instance.address)
@@ -75,7 +75,7 @@ def _failover(cluster: Cluster, operation: PostgresOperation, to: str) -> Failov
 
 
 def _again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Switchover | None:
-    """The switchover that was written down; Patroni refuses it when another member leads by now."""
+    """Repeat the recorded switchover. Patroni refuses it if the leader has changed since."""
     leader = cluster.observed.leader
     if leader is None:
         return None
@@ -94,7 +94,7 @@ def _reason(operation: PostgresOperation) -> str:
 
 
 def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Progress:
-    """What came of it. ``again``: the step, for as long as nothing has changed."""
+    """Evaluate a started leader change. ``again`` is the step to repeat while nothing has changed."""
     former, candidate = begun.before.get("leader", ""), begun.before.get("candidate", "")
     leader = cluster.observed.leader
     if leader is not None and leader.name == candidate:
@@ -107,12 +107,12 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
 
 
 def pause(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """From now on nobody takes over when the primary fails."""
+    """Enter Patroni's maintenance mode, which disables automatic failover."""
     return _set(cluster, operation, paused=True)
 
 
 def resume(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Patroni decides again."""
+    """Leave Patroni's maintenance mode."""
     return _set(cluster, operation, paused=False)
 
 

@@ -1,7 +1,7 @@
 """``Restart``, ``Reload`` and ``Rebuild``: PostgreSQL in one member or all.
 
-Invariant: a restart is over when the postmaster has another start time than before. So a member is restarted once,
-whatever crashes meanwhile, and a restart that came for another reason is as good.
+Invariant: a restart is complete when the postmaster's start time has changed. A member is therefore restarted only
+once, even if the operator crashes. A restart for another reason also counts.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from pgherd.plan.operations.steps import COPYING, RebuildMember, ReloadMember
 from pgherd.plan.steps import RestartMember
 
 RESTARTED_WITHIN = timedelta(minutes=10)
-"""PostgreSQL may need long for its last checkpoint, and for the recovery after it."""
+"""The shutdown checkpoint and the recovery after it can take a long time."""
 
 
 def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """One member, or all: replicas first, the leader last, each when the others are well."""
+    """Restart one member or all: replicas first, the leader last, each only while the others are healthy."""
     members = _members(cluster, operation)
     if isinstance(members, str):
         return failed(members)
@@ -62,7 +62,7 @@ def _restart(cluster: Cluster, operation: PostgresOperation, instance: Instance)
 def _again(
     cluster: Cluster, operation: PostgresOperation, instance: Instance, begun: OperationStep
 ) -> Iterator[RestartMember]:
-    """The restart, for as long as the former postmaster runs: the operator may have died before it asked for it."""
+    """Repeat the request while the old postmaster runs. The operator may have crashed before sending it."""
     if instance.is_healthy and instance.started_at == begun.before.get("started"):
         yield _restart(cluster, operation, instance)
 
@@ -72,7 +72,7 @@ def _restart_of(instance: Instance) -> str:
 
 
 def reload(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Patroni and PostgreSQL read their configuration again. Twice does no harm."""
+    """Reload the configuration of Patroni and PostgreSQL. This is safe to repeat."""
     members = _members(cluster, operation)
     if isinstance(members, str):
         return failed(members)
@@ -86,7 +86,7 @@ def reload(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Throw the data of a replica away and copy them again from a healthy leader."""
+    """Reinitialize a replica: discard its data and copy it again from a healthy leader."""
     name = operation.spec.arguments.get("member", "")
     instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
     if instance is None:
@@ -126,7 +126,7 @@ def _rebuild(operation: PostgresOperation, instance: Instance, *, repeated: bool
 
 
 def _members(cluster: Cluster, operation: PostgresOperation) -> Sequence[Instance] | str:
-    """Those that are meant, or what is wrong with the name."""
+    """Return the selected members, or an error message."""
     name, instances = operation.spec.arguments.get("member", ""), cluster.observed.instances
     if name and name not in {instance.name for instance in instances}:
         return f"there is no member {name}"

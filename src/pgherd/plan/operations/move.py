@@ -1,8 +1,8 @@
 """``Move``: each member gets a volume of another storage class, or a smaller one, which Kubernetes cannot do in place.
 
-Invariant: a volume goes only while every other member is healthy and close to the leader, so one copy is missing at
-most. Replicas come first and copy the leader; the leader hands over and comes last. Nothing has to be remembered: a
-member has moved when its claim is as the manifest wants it.
+Invariant: a volume is deleted only while all other members are healthy and caught up, so at most one copy is missing.
+Replicas move first. The leader switches over and moves last. No state is needed: a member has moved when its claim
+matches the manifest.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pgherd.plan.steps import Delete, RecreatePod, Step
 
 
 def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """The next member whose claim differs from the manifest's, until there is none."""
+    """Move the next member whose claim differs from the manifest."""
     instances = cluster.observed.instances
     wait = running if operation.status.steps else pending
     left = [instance for instance in instances if _differs(cluster, _claim(cluster, instance))]
@@ -49,7 +49,7 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _turn(operation: PostgresOperation, instance: Instance) -> tuple[bool, bool, int]:
-    """A member that has no whole copy since its first new volume comes first: the others wait for it."""
+    """Sort key. A member whose earlier move is incomplete goes first, because the others wait for it."""
     is_copying = operation.step(_move_of(instance)) is not None and not instance.is_healthy
     return instance.is_leader, not is_copying, instance.ordinal
 
@@ -67,8 +67,10 @@ def _differs(cluster: Cluster, claim: PersistentVolumeClaim | None) -> bool:
 
 
 def _is_former(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
-    """A class that the manifest does not name is the default one of Kubernetes, whichever that was. A larger size is
-    reached by growing."""
+    """True if the claim has the wrong storage class or is too large.
+
+    If the manifest sets no class, any class matches. A claim that is too small is resized instead.
+    """
     volume = cluster.postgresql.spec.volume
     largest = max(parse(volume.size), parse(volume.max_size or "0"))
     other_class = bool(volume.storage_class) and spec.storage_class_name != volume.storage_class
@@ -76,7 +78,7 @@ def _is_former(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
 
 
 def _former_template(cluster: Cluster) -> str:
-    """That a volume which goes now would come back as it was, and go again, and so on; '' when it would not."""
+    """Return a reason to wait while the StatefulSet would recreate the old kind of volume; otherwise empty."""
     statefulset = cluster.observed.statefulset
     if statefulset is not None:
         templates = msgspec.json.decode(statefulset.spec.volume_claim_templates, type=list[PersistentVolumeClaim])
@@ -86,7 +88,7 @@ def _former_template(cluster: Cluster) -> str:
 
 
 def _unready(cluster: Cluster, chosen: Instance | None) -> str:
-    """Why no copy may be given up now; '' when one may."""
+    """Return why no volume may be deleted now; empty if one may."""
     observed = cluster.observed
     if observed.named.missing:
         return f"no new pod would start: {observed.named.missing}"
@@ -107,7 +109,7 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
 
 
 def _renew(cluster: Cluster, instance: Instance, reason: str) -> Iterator[Step]:
-    """The claim goes when its pod has gone; the StatefulSet makes both anew."""
+    """Delete the claim and the pod that holds it. The StatefulSet recreates both."""
     claim, namespace = _claim(cluster, instance), cluster.observed.key.namespace
     if claim is not None and not claim.metadata.deleting:
         name, uid = claim.metadata.name, claim.metadata.uid

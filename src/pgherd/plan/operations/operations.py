@@ -1,8 +1,8 @@
-"""The operations of one cluster: one at a time, the oldest first, but for a failover, which does not wait.
+"""Runs the operations of a cluster one at a time, oldest first. A failover skips the queue.
 
-An operation that cannot begin yet does not hold back those after it. While one moves the leadership or restarts a
-member, the planner begins nothing of that kind itself (:mod:`pgherd.plan.members.maintenance`). Finished operations
-are kept for people: the newest :data:`KEPT` of a cluster, for :data:`KEPT_FOR` at most.
+An operation that cannot start yet does not block later ones. Operations take precedence over the planner's own
+switchovers and restarts (:mod:`pgherd.plan.disturbance`). The newest :data:`KEPT` finished operations of a cluster are
+kept, for at most :data:`KEPT_FOR`.
 """
 
 from __future__ import annotations
@@ -52,11 +52,11 @@ ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Restore": restore,
 }
 DISTURBING = ("Switchover", "Failover", "Restart", "Upgrade", "Revert", "Promote", "Demote", "Move", "Restore")
-"""Actions beside which the planner restarts no member and moves no leadership."""
+"""Actions during which the planner starts no restart or switchover of its own."""
 
 
 def plan_operations(cluster: Cluster) -> Iterator[Step]:
-    """Write down how each operation stands, and do what the present one needs."""
+    """Update the status of each operation and advance the running one."""
     present = None
     for operation in _unfinished(cluster):
         progress = _next(cluster, operation)
@@ -83,14 +83,16 @@ def disturbing_operation(cluster: Cluster, *, now: bool = False) -> str:
 
 
 def _unfinished(cluster: Cluster) -> list[PostgresOperation]:
-    """Those of the first rank come first, and of one rank the oldest."""
+    """Return the unfinished operations, sorted by rank and then by age."""
     unfinished = [operation for operation in cluster.observed.operations or () if not operation.is_finished]
     return sorted(unfinished, key=lambda one: (_rank(cluster, one), _created(one), one.metadata.name))
 
 
 def _rank(cluster: Cluster, operation: PostgresOperation) -> int:
-    """What has begun goes before what has not. A failover goes before both, because they may need the leader that it
-    gives; but not while data are exchanged, for whoever led meanwhile would take writes that are thrown away."""
+    """Rank running operations before pending ones, and a failover before both, because they may need a leader.
+
+    A data swap outranks a failover, because a member promoted during the swap would accept writes that are discarded.
+    """
     has_begun = operation.status.phase == Phase.RUNNING
     if has_begun and _exchanges_data(cluster, operation):
         return 0
@@ -100,7 +102,7 @@ def _rank(cluster: Cluster, operation: PostgresOperation) -> int:
 
 
 def _exchanges_data(cluster: Cluster, operation: PostgresOperation) -> bool:
-    """An upgrade and a restore pause Patroni for that."""
+    """True if the operation may be swapping data directories. Upgrades and restores pause Patroni for that."""
     patroni, action = cluster.observed.patroni, operation.spec.action
     is_paused = isinstance(patroni, Unknown) or patroni.paused
     return action == "Revert" or (is_paused and action in ("Upgrade", "Restore"))
@@ -122,7 +124,7 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
-    """Whether it has not begun in time, whatever it waited for: an old wish does not come true at night."""
+    """True if the operation missed its starting deadline, which keeps a stale request from running hours later."""
     deadline, created = operation.spec.starting_deadline_seconds, _created(operation)
     if deadline is None or operation.status.start_time or not created:
         return False
@@ -153,7 +155,7 @@ def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progres
 
 
 def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> dict[str, Any]:
-    """The status as it is to be. A step is over when another one begins, or the operation ends."""
+    """Return the new status. A step is complete when the next one starts or the operation ends."""
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     ended = progress.phase in (Phase.SUCCEEDED, Phase.FAILED)
     steps = [_ended(step, now, progress.phase) if ended or progress.steps else step for step in operation.status.steps]

@@ -18,13 +18,13 @@ FIRST_CHECK, FIRST = "check before the former data go", "-first"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
 LOOKING = "looking for what would be in the way"
 HEARD_WITHIN = timedelta(seconds=30)
-"""A member that has not heard of the operation by then is asked again."""
+"""The request is repeated if the member has not acknowledged it within this time."""
 ASKED_AGAIN_AFTER = timedelta(minutes=10)
-"""So is one that has said nothing new for so long, which harms nothing while it works."""
+"""The request is also repeated after this long without a new report. That does not affect a running job."""
 
 
 def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> StartUpgrade:
-    """Without a version it is about a moment of the present one."""
+    """Return the step that starts the job. Without a target version, the job is a point-in-time restore."""
     arguments = operation.spec.arguments
     return StartUpgrade(
         reason=f"PostgresOperation {operation.metadata.name.removesuffix(FIRST)} asks for it",
@@ -51,7 +51,7 @@ def said(report: UpgradeReport | None) -> str:
 
 
 def asked_again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Iterator[Step]:
-    """The member is asked again when it does not know of the operation, or is silent for long."""
+    """Repeat the request if the member has not acknowledged it or has stopped reporting."""
     leader, report = cluster.observed.leader, report_on(cluster, operation)
     patience = HEARD_WITHIN if report is None else ASKED_AGAIN_AFTER
     if (
@@ -70,18 +70,20 @@ def silence(cluster: Cluster, begun: OperationStep, report: UpgradeReport | None
 
 
 def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) -> bool:
-    """The pod that was upgrading does not run any more. Patroni waits for it in its pause, or another member leads,
-    because somebody ended that. ``first``: the step that names the pod."""
+    """True if the job's pod is gone, and Patroni is still paused or has elected another leader after a resume.
+
+    ``first`` is the operation step that recorded the pod.
+    """
     patroni, leader, begun = cluster.observed.patroni, cluster.observed.leader, operation.step(first)
     member = begun.before.get("member") if begun is not None else ""
-    # Of a pod on a node that is not heard Kubernetes says for ever that it runs.
+    # Kubernetes reports a pod on an unreachable node as running forever.
     running = {instance.name for instance in cluster.observed.instances if instance.running and not instance.lost}
     led_by_another = leader is not None and leader.is_healthy
     return isinstance(patroni, PatroniCluster) and (patroni.paused or led_by_another) and member not in running
 
 
 def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
-    """That another member leads than the one that prepares the change, which cannot go on there; '' when it can."""
+    """Return an error if the member that runs the job is no longer the leader; otherwise empty."""
     leader, member = cluster.observed.leader, begun.before.get("member", "")
     if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= HEARD_WITHIN:
         return ""
@@ -89,7 +91,7 @@ def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
 
 
 def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicConfiguration:
-    """The others have every committed row on the former data; one of them leads then."""
+    """Resume Patroni so that it promotes another member. The others have every committed row in the old data."""
     return PatchDynamicConfiguration(
         reason=f"the member that worked for PostgresOperation {operation.metadata.name} is gone",
         cluster=cluster.observed.key.name,

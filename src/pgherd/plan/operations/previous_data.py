@@ -1,4 +1,4 @@
-"""Whole data that members kept from before an upgrade or a restore: what they hold back, and how they are removed."""
+"""Reports and deletes the data directories that members keep from before an upgrade or a restore."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pgherd.plan.operations.steps import ForgetFormerData
 
 
 def way_back(cluster: Cluster) -> str:
-    """What there is of the former version, in one sentence."""
+    """Describe how an upgrade can be rolled back."""
     for instance in cluster.observed.instances:
         if (former := former_data(instance)) is not None:
             return (
@@ -22,10 +22,9 @@ def way_back(cluster: Cluster) -> str:
 
 
 def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) -> str:
-    """That a member keeps former data, with the ``command`` that ends it; '' when none does.
+    """Return a message if a member keeps previous data, naming the ``command`` that resolves it; otherwise empty.
 
-    ``newer_only``: data of an older version than the present one do not count. They have nothing that the present data
-    lack.
+    ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
     """
     for instance in cluster.observed.instances:
         former = former_data(instance)
@@ -36,7 +35,7 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
 
 
 def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFormerData]:
-    """Remove the former data of all members that run."""
+    """Delete the previous data on all running members."""
     for instance in cluster.observed.instances:
         if instance.running and (former := former_data(instance)) is not None:
             yield ForgetFormerData(

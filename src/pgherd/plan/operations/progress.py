@@ -1,9 +1,9 @@
-"""How an operation goes on: its next status, and what is done for it in this pass.
+"""The result of advancing an operation by one pass: its next status and the steps to take.
 
-Invariant: whether a step is over is seen, never remembered. Before the operator acts, the status says what was there
-(``before``); the next pass compares. While nothing has changed it acts again, because the operator may have died
-between the two; every step carries a precondition that refuses a second effect. So an action is a pure function of the
-cluster and the operation, and a crash at any moment leads to the same question again.
+Invariant: progress is observed, never remembered. The operator records the prior state in the status (``before``), then
+acts, and the next pass compares. If nothing has changed it acts again, because it may have crashed in between. Each
+step has a precondition that prevents a second effect. An action is therefore a pure function of the cluster and the
+operation, and is safe to interrupt at any point.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from pgherd.facts.operations import OperationStep
 from pgherd.plan.steps import Step
 
 LOOK_AGAIN = 5.0
-"""Seconds until the next look at an operation: Patroni's answers cause no events."""
+"""Seconds between checks of an operation. Changes in Patroni's state trigger no events."""
 
 
 @dataclass(frozen=True)
 class Progress:
-    """``steps`` are those that begin or change in this pass; ``act`` is what is done once the status is written.
+    """Next state of an operation.
 
-    ``harmless``: what is done may be done twice. Then it comes first, and the status afterwards. ``look_again``:
-    without an event; false where one tells of what it waits for, or another concern looks at the clock.
+    ``steps`` start or change in this pass. ``act`` runs after the status is written, or before it if ``harmless`` marks
+    it as safe to repeat. ``recheck`` schedules another pass; it is false if an event or another concern triggers one.
     """
 
     phase: Phase
@@ -35,20 +35,20 @@ class Progress:
 
 
 def pending(message: str, *, look_again: bool = True) -> Progress:
-    """It cannot begin yet, and others may go before it."""
+    """The operation cannot start yet. Later operations may overtake it."""
     return Progress(Phase.PENDING, message, look_again=look_again)
 
 
 def running(message: str, step: OperationStep | None = None, *act: Step) -> Progress:
-    """It has begun. ``step`` is what begins now."""
+    """The operation is running. ``step`` starts in this pass."""
     return Progress(Phase.RUNNING, message, (step,) if step else (), act)
 
 
 def succeeded(message: str, *act: Step) -> Progress:
-    """It is over, or it is once ``act`` is done, which may be done twice without harm."""
+    """The operation is complete after ``act``, which must be safe to repeat."""
     return Progress(Phase.SUCCEEDED, message, act=act, harmless=True)
 
 
 def failed(message: str) -> Progress:
-    """It will not be tried again."""
+    """The operation has failed and is not retried."""
     return Progress(Phase.FAILED, message)

@@ -1,8 +1,8 @@
-"""``Restore``: the cluster returns to a moment of its past, in place.
+"""``Restore``: point-in-time recovery in place.
 
-Invariant: the present data serve until those of the moment are whole, beside them on the primary's volume, and nothing
-of them is thrown away: the primary keeps them until a person confirms. The pod does the work, as for an upgrade, and
-says how far it is (``pgherd_instance.upgrade``). So a crash of the operator changes nothing. While no server runs, see
+Invariant: the cluster runs on its current data until the restored copy is complete on the primary's volume. The primary
+keeps the replaced data until the user confirms. As in an upgrade, the pod does the work and reports its progress
+(``pgherd_instance.upgrade``), so an operator crash has no effect. If no server is running, see
 :mod:`restore_without_server`.
 """
 
@@ -34,14 +34,14 @@ PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 
 
 def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """With the argument ``check`` only what would be in the way."""
+    """Advance the restore. With the argument ``check``, run only the preflight checks."""
     if (without_server := operation.step(restore_without_server.FIND)) is not None:
         return restore_without_server.carry_on(cluster, operation, without_server)
     begun, report = operation.step(PREPARE), report_on(cluster, operation)
     if begun is None:
         return _begin(cluster, operation)
     if report is None and operation.step(EXCHANGE) is not None and kept_already(cluster, "restore"):
-        # The pod that said so was made anew meanwhile.
+        # The pod that had the report has been recreated.
         return _follow(cluster, operation, "done", "the data of that moment serve")
     if report is None or report.phase == "check":
         if former := lost_the_lead(cluster, begun):
@@ -79,7 +79,7 @@ def _has_zone(text: str) -> bool:
 
 
 def _follow(cluster: Cluster, operation: PostgresOperation, phase: str, message: str) -> Progress:
-    """The primary stops, or serves the restored data already."""
+    """Track the restore from the primary's shutdown until all members run on the restored data."""
     exchanging, leader = operation.step(EXCHANGE), cluster.observed.leader
     if exchanging is None or phase == "stop":
         begins = OperationStep(name=EXCHANGE) if exchanging is None else None

@@ -1,8 +1,8 @@
-"""``Restore`` while no member's PostgreSQL runs, which is when it is needed most.
+"""``Restore`` for a cluster in which no PostgreSQL server is running.
 
-The member with the last rows restores the moment beside its present data, and keeps the result as former data.
-Then the store names that result, as for the way back (:mod:`way_back`): this member leads, and the others copy it. Each
-member keeps the data that it had, because any of them may have the last rows.
+The member with the newest WAL restores into a second directory and reports it as previous data. Patroni's store is then
+pointed at it, as in :mod:`rollback`: this member becomes the leader, and the others copy it. Every member keeps its old
+data, because any of them may have the latest rows.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ ANSWERS_WITHIN = timedelta(minutes=3)
 
 
 def begin(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progress:
-    """``causes``: why no server runs."""
+    """Ask each reachable member for its WAL position. ``causes`` explains why no server is running."""
     asked = _reachable(cluster)
     if not asked:
         return failed(f"{causes}. {_beside(cluster, operation, 'no container of a member runs')}")
@@ -33,7 +33,7 @@ def begin(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progre
 
 
 def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationStep) -> Progress:
-    """``finding``: the step :data:`FIND`."""
+    """Advance the restore. ``finding`` is its recorded step :data:`FIND`."""
     if (taking := operation.step(TAKE_OVER)) is not None:
         return _take_over(cluster, operation, taking)
     if (begun := operation.step(PREPARE)) is not None:
@@ -42,7 +42,7 @@ def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationS
     told = {name: report for name, report in asked.items() if report and report.phase in ("done", "failed")}
     if not told or len(told) < len(asked):
         if age(cluster, finding) > ANSWERS_WITHIN:
-            # A member with an older image would not keep its data, and does not know the question either.
+            # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_beside(cluster, operation, f"{silent} does not answer"))
         act = [
@@ -88,7 +88,7 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
 
 
 def _take_over(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
-    """The member that restored keeps the restored data until these lead, and its own from then on."""
+    """Switch to the restored data. The member reports it as its previous data until the swap is done."""
     member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
     former = next((former_data(one) for one in cluster.observed.instances if one.name == member), None)
     if former is not None and former.identifier == identifier:
@@ -104,7 +104,7 @@ def _take_over(cluster: Cluster, operation: PostgresOperation, taking: Operation
 
 
 def _reachable(cluster: Cluster) -> list[Instance]:
-    """Members in whose containers a program can run."""
+    """Return the members in whose containers a command can run."""
     return [instance for instance in cluster.observed.instances if instance.running and not instance.lost]
 
 

@@ -1,11 +1,11 @@
-"""``Revert`` and ``Confirm``: what happens to the data that a member kept from before an upgrade or a restore.
+"""``Revert`` and ``Confirm``: roll back to the data from before an upgrade or a restore, or delete it.
 
-The system identifier in Patroni's store decides which data the members serve (``pgherd_instance.upgrade``). So going
-back is one write: the store names the former identifier, the member that keeps those data leads, and the others copy
-it. What was written since is lost, which the person has been told (``pgherd upgrade NAME --back``).
+The system identifier in Patroni's store determines which data the members use (``pgherd_instance.upgrade``). A rollback
+is therefore a single write of the previous identifier. The member with that data becomes the leader, and the others
+copy it. Later writes are lost; ``pgherd upgrade NAME --back`` warns about this.
 
-Former data that follow the present ones lose nothing: there the former version takes over, as the new one did
-(:mod:`pgherd.plan.operations.cutover`).
+After a logical upgrade, the previous version can replicate from the new one. The rollback is then a reverse cutover and
+loses nothing (:mod:`pgherd.plan.operations.cutover`).
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ RETURN = "the former data lead"
 
 
 def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """The cluster returns to the data that a member kept."""
+    """Roll the cluster back to the data that a member kept."""
     begun = operation.step(RETURN)
     if begun is None:
         kept = _keeper(cluster)
         if kept is None or kept[1].spare == "true":
             return failed("no member keeps former data; only the archive leads back")
         instance, former = kept
-        # Without a leader it may be the one that waits for the data that were lost.
+        # Without a leader, the member may be unhealthy only because it waits for data that was lost.
         if not instance.is_healthy and cluster.observed.leader is not None:
             return pending(f"{instance.name}, which keeps the former data, is not healthy")
         if former.catch_up:
@@ -50,7 +50,7 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
         )
     member, version = begun.before["member"], begun.before["version"]
     leader = cluster.observed.leader
-    waits = _keeper(cluster)  # it says so until it has taken them
+    waits = _keeper(cluster)  # the member reports the data until it has switched to it
     if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
         waits = None
     if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
@@ -73,7 +73,7 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """The former data go."""
+    """Delete the previous data."""
     kept = _keeper(cluster)
     if kept is None:
         return succeeded("no member keeps former data any more")
@@ -92,7 +92,7 @@ def _keeper(cluster: Cluster) -> tuple[Instance, FormerData] | None:
 def _return(
     cluster: Cluster, operation: PostgresOperation, instance: Instance | None, begun: OperationStep
 ) -> tuple[Step, ...]:
-    """First the mark that keeps the operator from upgrading again at once, where the manifest would have it do so."""
+    """Return the rollback steps. If the manifest has the new version, first block another automatic upgrade."""
     version = begun.before["version"]
     change: Step = name_data(cluster, operation, version, begun.before["identifier"])
     if begun.before.get("follow"):
@@ -115,7 +115,7 @@ def _mark(cluster: Cluster, operation: PostgresOperation) -> PatchObject:
 
 
 def name_data(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
-    """The members serve the data with this identifier, which one of them keeps."""
+    """Return the step that switches all members to the data with this system identifier."""
     key = cluster.observed.key
     members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
     return NameData(

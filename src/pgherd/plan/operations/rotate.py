@@ -1,7 +1,7 @@
-"""``Rotate``: new passwords now, whatever the dates in the Secrets say.
+"""``Rotate``: rotate passwords now, regardless of their schedule.
 
-Invariant: a rotation is over when the Secret says another time of its last one than before. The operation only begins
-it; the rest is what every rotation does (:mod:`pgherd.plan.databases.rotation`).
+Invariant: a rotation is complete when the Secret's last rotation time has changed. The operation only starts it, and
+:mod:`pgherd.plan.databases.rotation` does the rest.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pgherd.plan.steps import Step
 
 
 def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """The role ``role``, or all that rotate by themselves."""
+    """Rotate the role ``role``, or else all roles that have rotation enabled."""
     secrets = _meant(cluster, operation.spec.arguments.get("role", ""))
     if isinstance(secrets, str):
         return failed(secrets)
@@ -51,7 +51,7 @@ def _rotation_of(secret: RoleSecret) -> str:
 
 
 def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
-    """The Secrets of those that are meant, or why there is none."""
+    """Return the Secrets of the selected roles, or an error message."""
     if cluster.context.is_standby:
         return "a standby cluster has the roles and passwords of its source; rotate them there"
     if not name:

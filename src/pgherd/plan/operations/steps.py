@@ -1,4 +1,4 @@
-"""Steps that only an operation asks for, and the step that binds any other one to its operation."""
+"""Steps that only operations use, and the wrapper that ties any step to its operation."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 
 
 def is_bookkeeping(step: Step) -> bool:
-    """Whether the step only writes down how far an operation is."""
+    """True if the step only updates the status of an operation."""
     return isinstance(step, PatchObject) and step.subresource == "status"
 
 
@@ -51,7 +51,7 @@ class CreateOperation(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class _MemberStep(Step):
-    """Something that one member is told through Patroni."""
+    """Base class of requests to one member's Patroni."""
 
     member: str
     address: str
@@ -63,7 +63,7 @@ class _MemberStep(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class Failover(_MemberStep):
-    """``member`` takes the leadership of a cluster that has no healthy leader. What it lacks is lost."""
+    """Promote ``member`` in a cluster without a healthy leader. Rows that it lacks are lost."""
 
     @property
     def impact(self) -> Impact:
@@ -86,15 +86,15 @@ class ReloadMember(_MemberStep):
 
 
 COPYING = ("creating replica", "starting", "stopping", "stopped", "not started yet")
-"""What Patroni says of a member that replaces its data by a new copy."""
+"""Patroni's states for a member that is being reinitialized."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RebuildMember(_MemberStep):
-    """A replica replaces its data by a new copy. Patroni refuses this to a leader.
+    """Reinitialize a replica. Patroni refuses this on a leader.
 
-    Nothing happens if its postmaster has another start time than ``started_at``: then it was done already.
-    ``repeated``: the member may be copying because of the first request, and would start over.
+    The step is skipped as already done if the postmaster's start time differs from ``started_at``. ``repeated`` marks a
+    retry, which must not restart a copy that is in progress.
     """
 
     started_at: str
@@ -110,7 +110,7 @@ class RebuildMember(_MemberStep):
 
 @dataclass(frozen=True, kw_only=True)
 class _PodStep(Step):
-    """Something that a program in the pod does. Only in the pod that was seen (uid)."""
+    """Base class of commands that run in a pod, conditional on its uid."""
 
     namespace: str
     member: str
@@ -123,12 +123,12 @@ class _PodStep(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class StartUpgrade(_PodStep):
-    """The primary's pod checks whether its data can become those of ``target``, and goes on by itself.
+    """Start the job that checks and upgrades the primary to version ``target``. It runs once per ``operation``.
 
-    It does so once for each ``operation``, however often it is asked. ``way_back``: a replica keeps the former data.
-    With ``moment`` nothing is upgraded: the data of that time, out of the archive, take the place of the present ones.
-    ``logical``: the new version follows the living one by logical replication, until a :class:`TakeOver`.
-    ``no_server``: no server runs, so the data of the moment wait beside the present ones for a :class:`NameData`.
+    * ``rollback``: a replica keeps the previous data.
+    * ``moment``: restore to this point in time from the archive instead of upgrading.
+    * ``logical``: replicate logically to the new version until a :class:`TakeOver`.
+    * ``no_server``: no server is running, so the restored data waits for a :class:`NameData`.
     """
 
     target: str
@@ -161,9 +161,9 @@ class StartUpgrade(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class ExchangeData(_PodStep):
-    """What a :class:`StartUpgrade` prepared takes over: the server stops, and clients of the pooler wait.
+    """Swap in the data that :class:`StartUpgrade` prepared. The server stops, and pooler clients wait.
 
-    Writes stop because of the upgrade, whose step says that already. ``version`` is that of the prepared data.
+    The write pause is already counted for that step. ``version`` is the version of the prepared data.
     """
 
     address: str
@@ -175,13 +175,13 @@ class ExchangeData(_PodStep):
 
 
 def copy_of(operation: str) -> str:
-    """Under this name the replicas report how far they are with a :class:`CopyBeside`."""
+    """Return the name under which replicas report the progress of a :class:`CopyBeside`."""
     return f"{operation}:copy"
 
 
 @dataclass(frozen=True, kw_only=True)
 class CopyBeside(_PodStep):
-    """A replica gets a standby of the new ``version`` beside its data. Asking twice makes one."""
+    """Create a standby of the new ``version`` next to a replica's data. Safe to repeat."""
 
     version: str
     operation: str
@@ -192,7 +192,7 @@ class CopyBeside(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class GiveUp(_PodStep):
-    """A pod ends whatever it prepares for an upgrade; the present version serves on."""
+    """Cancel a pod's upgrade preparations. The current version keeps running."""
 
     def describe(self) -> str:
         return f"end what {self.member} prepares for the upgrade"
@@ -200,9 +200,9 @@ class GiveUp(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class TakeOver(_PodStep):
-    """The other version in the pod, which has followed by logical replication, takes over from the present one.
+    """Cut over to the other version in the pod, which logical replication has kept up to date.
 
-    Clients of the pooler wait meanwhile. ``returns``: it is the former ``version``, after an upgrade.
+    Pooler clients wait during the cutover. ``returns`` marks a rollback to the previous ``version``.
     """
 
     address: str
@@ -221,7 +221,7 @@ class TakeOver(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class ReadUpgrade(_PodStep):
-    """How far the upgrade is that the reference's image makes by its script is written on the pod."""
+    """Read the progress of Spilo's upgrade script and record it on the pod."""
 
     operation: str
 
@@ -231,7 +231,7 @@ class ReadUpgrade(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class ForgetFormerData(_PodStep):
-    """The data of a former ``version``, which the member kept, are removed. There is no way back then."""
+    """Delete the data that a member kept of a previous ``version``. A rollback is no longer possible afterwards."""
 
     version: str
 
@@ -241,9 +241,9 @@ class ForgetFormerData(_PodStep):
 
 @dataclass(frozen=True, kw_only=True)
 class NameData(PatchObject):
-    """Patroni's store names other data: each member exchanges its own for them, and the one that kept them leads.
+    """Set another system identifier in Patroni's store. The member that kept this data becomes the leader.
 
-    ``addresses``: the members that run, the leader first. They are told to look at the store.
+    All members switch to that data. ``addresses`` are the running members to notify, the leader first.
     """
 
     version: str
@@ -259,8 +259,7 @@ class NameData(PatchObject):
 
 @dataclass(frozen=True, kw_only=True)
 class RequestBackup(Step):
-    """A member is asked for a full base backup, by a command in its pod. A repeated ``request`` makes no second
-    backup."""
+    """Start a full base backup in a member's pod. Repeating a ``request`` takes no second backup."""
 
     namespace: str
     request: str

@@ -1,11 +1,11 @@
-"""``Upgrade``: the operator asks itself for it when the manifest names a higher version than the server's.
+"""``Upgrade``: a major version upgrade, usually requested by :mod:`pgherd.plan.operations.version`.
 
-Invariant: nothing is remembered. The primary's pod says how far its upgrade is, and for which operation; the members
-say which version they run. A crash of the operator changes neither. All that could be in the way is looked for beside
-the living server, by the pod itself (``pgherd_instance.upgrade``), so an upgrade that is refused costs nobody anything.
+Invariant: the operator keeps no state, so it can crash at any point. The primary's pod reports the progress of each
+operation, and the members report their version. The pod runs all preflight checks while the server is up
+(``pgherd_instance.upgrade``), so a refused upgrade causes no downtime.
 
-An upgrade that failed is not tried again until a person removes the annotation :data:`FAILED_AT` from the cluster, or
-takes the version back (spec lifecycle 6.3).
+A failed upgrade is not retried until the user removes the annotation :data:`FAILED_AT` or reverts the version in the
+manifest (spec lifecycle 6.3).
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ MAX_LAG = 16 * 1024 * 1024
 
 
 def upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Check, upgrade the primary, wait for the others. With the argument ``check`` only the first."""
+    """Run the checks, upgrade the primary and wait for the replicas. The argument ``check`` runs only the checks."""
     progress = _upgrade(cluster, operation)
     if progress.phase is not Phase.RUNNING:
         return progress
@@ -63,7 +63,7 @@ def upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _read(cluster: Cluster, operation: PostgresOperation) -> Iterator[ReadUpgrade]:
-    """A script that says nothing on its pod is asked in each pass."""
+    """Poll Spilo's upgrade script, which does not report its progress on the pod."""
     for instance in cluster.observed.instances:
         if instance.running and upgrades_by_script(instance, operation.metadata.name):
             yield ReadUpgrade(
@@ -91,10 +91,10 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if is_logical(operation) and version is None and not only_check and report and report.phase in ("check", "ready"):
         return given_up(cluster, operation, "spec.postgresql.version does not ask for it any more")
     if report is None and not only_check and cluster.context.server_version == target:
-        # The pod that said so was made anew meanwhile.
+        # The pod that had the report has been recreated.
         report = UpgradeReport(operation=operation.metadata.name, phase="done", message=f"PostgreSQL {target} serves")
     if (report is None or report.phase in ("check", "ready")) and (former := lost_the_lead(cluster, begun)):
-        # One in place begins anew at the present primary. Nobody who chose the other kind wants it instead.
+        # An in-place upgrade is retried on the new primary. A logical one is not, because the retry would be in place.
         return _refused(cluster, operation, former) if is_logical(operation) else failed(former)
     if report is None or report.phase == "check":
         return running(said(report) or LOOKING, None, *asked_again(cluster, operation, begun))
@@ -146,8 +146,10 @@ def _check(cluster: Cluster, operation: PostgresOperation, leader: Instance, nam
 
 
 def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> Progress:
-    """The next upgrade confirms the last one. The former data go as soon as nothing is in its way, and not before: the
-    cluster may have to stay with the present version."""
+    """Delete the data kept by the last upgrade, but only after this upgrade has passed its checks.
+
+    If they fail, the cluster stays on its current version and can still roll back.
+    """
     name = f"{operation.metadata.name}{FIRST}"
     check = msgspec.structs.replace(
         operation,
@@ -172,7 +174,7 @@ def _timeline(leader: Instance) -> int:
 
 
 def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report: UpgradeReport) -> Progress:
-    """The primary stops, or serves the new version already."""
+    """Track the upgrade from the primary's shutdown until all members run the new version."""
     upgrading = operation.step(UPGRADE)
     if upgrading is None or report.phase == "stop":
         begins = OperationStep(name=UPGRADE) if upgrading is None else None
@@ -205,7 +207,7 @@ def _give_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _refused(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:
-    """The present version serves on. Replicas may be copying what nobody needs any more."""
+    """Fail with the current version still running, and cancel any copies that replicas are making."""
     if only_checks(operation):
         return failed(message)
     ends = given_up(cluster, operation, message).act if is_logical(operation) else ()
@@ -214,6 +216,6 @@ def _refused(cluster: Cluster, operation: PostgresOperation, message: str) -> Pr
 
 
 def _fail(cluster: Cluster, message: str) -> Progress:
-    """It is not tried again by itself."""
+    """Fail, and set the annotation that prevents an automatic retry."""
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     return Progress(Phase.FAILED, message, act=(annotate(cluster, {FAILED_AT: now}, message),), harmless=True)

@@ -23,12 +23,12 @@ from pgherd.plan.windows import held_until_window
 FAILED_AT, SUCCEEDED_AT = "last-major-upgrade-failure", "last-major-upgrade-success"
 """Annotations of the resource (spec lifecycle 0.4)."""
 FAILED, SUCCEEDED = f"note {FAILED_AT}", f"note {SUCCEEDED_AT}"
-"""What the steps are called that write them."""
+"""Descriptions of the steps that write these annotations."""
 FORMER_DATA_KEPT_FOR = timedelta(days=7)
 
 
 def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Keep an operation for a higher version, and say what the upgrade waits for."""
+    """Create the operation for a higher version, or report why the upgrade waits."""
     yield from _confirmation(cluster)
     version, resource = raised_version(cluster.context), cluster.observed.resource
     annotations = resource.metadata.annotations if resource is not None else {}
@@ -66,14 +66,14 @@ def _no_operations(cluster: Cluster) -> str:
 
 
 def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
-    """The time to think about the way back of an upgrade is over. That of a restore ends with a person's word only."""
+    """Confirm an upgrade when its rollback period has expired. A restore is confirmed only by the user."""
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
     former = filter(None, map(former_data, cluster.observed.instances))
     kept = any(data.version != cluster.context.server_version for data in former)
     if not kept or not upgraded or operations is None:
         return
-    # While an upgrade is under way, and for a moment after it, the annotation is that of the one before.
+    # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.
     changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]
     last = max([upgraded, *(one.status.completion_time or "" for one in changes)])
     if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > FORMER_DATA_KEPT_FOR:
@@ -94,14 +94,14 @@ def _manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str
 
 
 def _waiting(cluster: Cluster, subject: str, message: str) -> Blocked:
-    """What a person has to do comes first: no window helps before that."""
+    """Report why the upgrade waits. A required user action takes precedence over the maintenance window."""
     if kept := kept_already(cluster, "upgrade", newer_only=True):
         return Blocked(subject, kept)
     return held_until_window(cluster, "upgrade", subject) or Blocked(subject, message or "it begins in the next pass")
 
 
 def _refusal(cluster: Cluster, failed_at: str) -> str:
-    """Why the operator does not begin an upgrade by itself; '' when it may."""
+    """Return why the operator does not upgrade automatically; empty if it may."""
     if not may_upgrade(cluster.context):
         return "the option major_version_upgrade_mode is off, and the team is not in its allow list"
     if cluster.context.is_standby:
@@ -115,7 +115,7 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
 
 
 def _last_message(cluster: Cluster) -> str:
-    """What the last upgrade or return said, or where to find it: operations are deleted after a while."""
+    """Return the message of the last upgrade or rollback, or where to find it if the operation was deleted."""
     changes = [one.status for one in cluster.observed.operations or () if one.spec.action in ("Upgrade", "Revert")]
     messages = {status.completion_time: status.message for status in changes if status.completion_time}
     return (

@@ -1,1 +1,1 @@
-"""Volumes: they grow with the manifest, and data on them outlive their cluster."""
+"""Resizes volumes, reports disk space, and protects the data that a deleted cluster leaves behind."""

@@ -1,9 +1,9 @@
 """Resizing volumes (spec objects 12, mode ``pvc``): the request of each claim follows the manifest.
 
-A volume never gets smaller. A request can, as long as the volume has not grown to it: Kubernetes accepts every size
-above the present one. So a request that a quota refuses can be corrected.
+A volume cannot shrink. Its request can be lowered to any size above the current capacity, so a request that a quota
+refuses can be corrected.
 
-Whole GiB are compared, as the reference does, so a claim that it grew is left as it is.
+Sizes are compared in whole GiB, as in the Zalando operator, so a claim that it resized stays unchanged.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
         for name, claim in sorted(cluster.observed.claims.items())
         if name.startswith(f"pgdata-{cluster.observed.key.name}-") and claim.spec.storage
     }
-    # A size that no volume can grow to is not one that the others have to follow.
+    # A request that cannot be fulfilled must not set the size of the other volumes.
     sizes = {
         name: parse(claim.capacity if claim.cannot_grow else claim.spec.storage) // GIBIBYTE
         for name, claim in claims.items()

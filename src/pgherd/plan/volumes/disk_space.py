@@ -1,7 +1,7 @@
-"""The condition of the members' data volumes: whether there is room, and what to do when there is not.
+"""Derives the DiskSpace condition from the usage of the members' data volumes.
 
-A volume can be a folder of a disk that others fill, too (hostPath, NFS, local-path). What a member measures is then the
-whole disk. It is named as such, no time is forecast, and it counts only when it is nearly full.
+A volume can be a directory on a shared disk (hostPath, NFS, local-path). The member then measures the whole disk. Such
+a disk is reported as shared, only when it is nearly full, and without an estimate of when it fills up.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.growth import FILLED, LARGER
 
 SHARED_FILLED = 95
-"""Percent of a shared disk. Most of them are fuller than a volume of their own would be."""
+"""Threshold in percent for shared disks, which are usually fuller than dedicated volumes."""
 
 
 def room_conditions(observed: Observed) -> Sequence[DerivedCondition]:
-    """Nothing for a cluster whose members say nothing about their volumes."""
+    """Return the DiskSpace condition; none if no member reports its usage."""
     said = {instance.name: data_volume(instance.member) for instance in observed.instances}
     volumes = {name: volume for name, volume in said.items() if volume is not None}
     if not volumes:
@@ -43,7 +43,7 @@ def room_conditions(observed: Observed) -> Sequence[DerivedCondition]:
 
 
 def is_shared(observed: Observed, member: str, volume: DataVolume) -> bool:
-    """Whether the file system is larger than the member's claim, so that it holds more than this volume."""
+    """True if the file system is larger than the member's claim, which indicates a shared disk."""
     claim = observed.claims.get(f"pgdata-{member}")
     if claim is None or not claim.capacity:
         return False
@@ -51,7 +51,7 @@ def is_shared(observed: Observed, member: str, volume: DataVolume) -> bool:
 
 
 def why_read_only(observed: Observed, leader: Instance) -> str:
-    """Why the leader takes no writes, and what to do."""
+    """Explain why the leader is read-only and how to fix it."""
     volume = data_volume(leader.member)
     if volume is not None and is_shared(observed, leader.name, volume):
         full, cure = "the disk that its volume shares with others is nearly full", "make room on that disk"
@@ -65,7 +65,7 @@ def _is_filling(volume: DataVolume, *, shared: bool) -> bool:
 
 
 def _sentence(name: str, volume: DataVolume, *, shared: bool) -> str:
-    """In steps of five percent, so that a growing database does not write a status with each of them."""
+    """Describe the usage, rounded down to 5 % so that the status does not change with every percent."""
     used = f"over {volume.used // 5 * 5} %"
     if shared:
         return f"the disk that the volume of {name} shares with others is {used} full"

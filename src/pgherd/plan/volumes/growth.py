@@ -1,10 +1,10 @@
-"""Data volumes that grow by themselves, up to ``spec.volume.maxSize``.
+"""Computes the size of data volumes, which grow automatically up to ``spec.volume.maxSize``.
 
-Invariant: all members have volumes of one size, because a replica holds what its primary holds. So when one member has
-used most of its volume, the claims of all grow, by a quarter; and a claim that is made later grows to that size, too.
+Invariant: all volumes of a cluster have the same size, because they hold the same data. When one is nearly full, all
+claims grow by a quarter. Claims created later grow to the same size.
 
-A claim grows only on the word of a member whose file system is as large as its claim. Where both differ, the last
-growth has not arrived yet, or the volume is a folder of a shared disk, which no claim makes larger.
+A member's usage counts only if its file system is as large as its claim. Otherwise the last resize is still in
+progress, or the volume is a directory on a shared disk that a claim cannot enlarge.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from pgherd.plan.cluster import Cluster
 
 GIBIBYTE = 2**30
 FILLED = 80
-"""Percent. Early enough for a growth that takes minutes, and for clouds that grow a volume a few times a day."""
+"""Threshold in percent. It allows for resizes that take minutes, or that are limited to a few per day."""
 LARGER = 1.1
-"""A file system that exceeds its claim by this factor is a disk on which the volume is a folder."""
+"""A file system that exceeds its claim by this factor is a shared disk."""
 FACTOR = 4
-"""A volume grows by one of so many parts."""
+"""A volume grows by its size divided by this number."""
 
 
 @dataclass(frozen=True)
 class Size:
-    """In GiB, as a claim asks for it, and why."""
+    """A volume size in GiB and as a Kubernetes quantity, with the reason for it."""
 
     gibibytes: int
     text: str
@@ -36,7 +36,7 @@ class Size:
 
 
 def wanted_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
-    """What each claim asks for. ``sizes``: those of the members' claims, in GiB by name."""
+    """Return the size that all claims should request. ``sizes`` has their current GiB by name."""
     volume = cluster.postgresql.spec.volume
     declared = Size(parse(volume.size) // GIBIBYTE, volume.size, f"spec.volume.size is {volume.size}")
     if volume.max_size is None or not sizes:
@@ -55,7 +55,7 @@ def wanted_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
 
 
 def _used(instance: Instance, size: int) -> int:
-    """Percent of the volume, if its file system is as large as the claim of ``size`` GiB, but for its own tables."""
+    """Return the usage in percent; 0 unless the file system matches ``size`` GiB, allowing for its overhead."""
     volume = data_volume(instance.member)
     if volume is None or not 0.85 * size <= volume.size / 1024 <= LARGER * size:
         return 0
@@ -63,11 +63,11 @@ def _used(instance: Instance, size: int) -> int:
 
 
 ADJUSTED = "pgherd.io/volume"
-"""Annotation of a claim: what its volume was brought to through the provider's API, its size first."""
+"""Annotation on a claim: the settings applied through the provider's API, starting with the size."""
 
 
 def claim_sizes(cluster: Cluster) -> Mapping[str, int]:
-    """Claims of the cluster's data by name, in whole GiB, as the reference compares them (spec objects 12)."""
+    """Return the size of each data claim in whole GiB, as the Zalando operator compares them (spec objects 12)."""
     prefix = f"pgdata-{cluster.observed.key.name}-"
     return {
         name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(ADJUSTED, "")))

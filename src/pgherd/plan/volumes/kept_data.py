@@ -1,12 +1,11 @@
-"""Data that outlived their cluster come back first.
+"""Starts members with retained data before empty ones.
 
-Invariant: while claims of an earlier cluster wait to be found and Patroni has no state yet, no member without data is
-started. Patroni bootstraps a new cluster on an empty volume as soon as there is neither a leader nor the ``initialize``
-key, both of which went with the earlier cluster. An empty member beside one that still recovers would therefore win:
-clients would write into an empty database, and the member with the data would refuse to run, for it would belong to
-another cluster (Patroni: "system ID mismatch").
+Invariant: no empty member starts while claims of an earlier cluster exist and Patroni has no state. Patroni bootstraps
+an empty volume if there is neither a leader nor an ``initialize`` key, and both were deleted with the earlier cluster.
+An empty member would therefore win against one that is still recovering. Clients would write to an empty database, and
+the member with the data would refuse to start ("system ID mismatch").
 
-Where Patroni keeps its state elsewhere (etcd) it was not deleted with the cluster, and an empty member waits by itself.
+State in etcd is not deleted with the cluster, so there an empty member waits without help.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from pgherd.plan.cluster import Cluster
 
 
 def members_with_data_first(cluster: Cluster, current: int, desired: int) -> int:
-    """How many members may be there now on the way from ``current`` up to ``desired``."""
+    """Return how many members may exist now, while scaling up from ``current`` to ``desired``."""
     if cluster.config.etcd_host or cluster.observed.leader is not None or is_initialized(cluster):
         return desired
     name = cluster.observed.key.name
@@ -27,7 +26,7 @@ def members_with_data_first(cluster: Cluster, current: int, desired: int) -> int
 
 
 def is_initialized(cluster: Cluster) -> bool:
-    """Patroni has noted the system identifier of the cluster; the key is empty while it bootstraps."""
+    """True if Patroni has stored the cluster's system identifier. The key is empty during bootstrap."""
     name = f"{cluster.observed.key.name}-config"
     states = [cluster.observed.child(kind, name) for kind in ("ConfigMap", "Endpoints")]
     return any(state is not None and state.metadata.annotations.get("initialize") for state in states)

@@ -1,12 +1,12 @@
-"""Which of the volumes that a cluster leaves behind is the newest, and whether a new one of its name may use them.
+"""Tracks which retained volume has the newest data, and whether a new cluster may start on these volumes.
 
-A StatefulSet starts member 0 first. On a volume from before, with no state of Patroni left, that member promotes
-itself, and the others throw away what it lacks. So rows would be lost when another one led and member 0 was behind.
+A StatefulSet starts member 0 first. With retained data and no Patroni state, it promotes itself, and the others discard
+any rows that it lacks. This loses data if member 0 was a lagging replica.
 
-Invariant: a cluster that is deleted with its volumes kept is first handed to member 0, if that has every acknowledged
-row; if not, the volume of the member that leads is marked (:data:`LED`). A cluster that finds such a mark, or volumes
-without the one of member 0, starts no member until a person has decided. Nobody else can: what is on a volume is
-known only to a PostgreSQL that runs on it.
+Invariant: a cluster that is deleted with its volumes retained first switches over to member 0, if that member has every
+acknowledged row. Otherwise the leader's volume is marked (:data:`LED`). A new cluster that finds such a mark, or finds
+volumes but none for member 0, starts no member until the user decides. The operator cannot decide, because it cannot
+inspect a volume without starting PostgreSQL on it.
 """
 
 from __future__ import annotations
@@ -25,16 +25,15 @@ from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
 LED = "pgherd.io/led"
-"""Annotation of a claim: its member led when its cluster was deleted, on the timeline that it names. The highest of a
-cluster's claims counts."""
+"""Annotation on the leader's claim at deletion. Its value is the timeline, and the highest one wins."""
 LOOK_AGAIN = 10.0
 
 
 def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:
-    """What is done before the first pod of a cluster goes whose volumes stay. A switchover has a pass of its own.
+    """Mark the leader's volume and switch over to member 0, in a pass before any pod is deleted.
 
-    It is tried once, after the volume was marked: one that Patroni refuses does not keep the cluster from going. A
-    leader that is still being promoted has the newest data, too, and cannot hand over.
+    The switchover is tried only once, so a refusal does not block the deletion. A leader that is still being promoted
+    is marked too, but cannot switch over.
     """
     leader, patroni = observed.leader, observed.patroni
     if config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_look:
@@ -54,7 +53,7 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
 
 
 def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:
-    """Nothing when the volume has the mark, or none needs it, because member 0 leads and no other volume has one."""
+    """Mark the leader's claim. This is unnecessary if the leader is member 0 and no claim has a mark."""
     kept = kept_claims(observed)
     mark = str(leader.member.timeline) if leader.member is not None else ""
     is_needed = leader.ordinal or any(LED in claim.metadata.annotations for claim in kept.values())
@@ -70,7 +69,7 @@ def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:
 
 
 def why_not_start(cluster: Cluster) -> str:
-    """Why no member may start on the volumes that are there; empty when they may, or members run already."""
+    """Return why no member may start on the existing volumes; empty if they may or are already running."""
     observed = cluster.observed
     if cluster.config.etcd_host or observed.instances or is_initialized(cluster):
         return ""

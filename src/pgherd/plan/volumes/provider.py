@@ -1,12 +1,12 @@
 """Volumes of AWS, adjusted through its API (``storage_resize_mode`` ``mixed`` and ``ebs``, spec lifecycle 5).
 
-Nobody asks AWS while nothing is to be done: what a volume was brought to stands in an annotation of its claim. AWS
-works on a volume for a while; until it is done the operator looks again each half minute. Then AWS optimizes the
-volume, for hours in some cases, and takes no other change until that is complete.
+An annotation on the claim records the applied settings, so an idle pass does not call AWS. While a modification is in
+progress, the operator polls every 30 seconds. AWS then optimizes the volume, sometimes for hours, and accepts no other
+change until it has finished.
 
-* ``mixed``: type, IOPS and throughput of the manifest. The size goes with them, because AWS changes a volume four times
-  in 24 hours; the claim grows besides (:mod:`pgherd.plan.volumes.claims`), and with it the file system.
-* ``ebs``: the size alone. The claim stays as it is, and the file system grows by a command in the pod.
+* ``mixed``: sets type, IOPS and throughput. The size is included, because AWS allows only four changes in 24 hours. The
+  claim is resized as well (:mod:`pgherd.plan.volumes.claims`), which grows the file system.
+* ``ebs``: sets only the size. The claim is unchanged, and a command in the pod grows the file system.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from pgherd.plan.steps import Step, Wait
 from pgherd.plan.volumes.growth import ADJUSTED, Size, claim_sizes, wanted_size
 
 ASKED = "pgherd.io/volume-asked"
-"""Annotation of a claim while AWS works on its volume: since when somebody has known that."""
+"""Annotation on a claim while AWS modifies its volume: the time at which this was observed."""
 LATER = "later"
-"""Follows the time in that annotation while AWS takes no change."""
+"""Suffix of that annotation while AWS accepts no changes."""
 LOOK_AGAIN, LOOK_LATER = timedelta(seconds=30), timedelta(minutes=10)
 OPTIMIZES = "AWS still optimizes it after its last change, or has changed it four times in 24 hours"
 LEAST_IOPS, LEAST_THROUGHPUT = 3000, 125
-"""Smaller numbers of a manifest do not count (spec api 2.5.2)."""
+"""Lower values in a manifest are ignored (spec api 2.5.2)."""
 
 
 @dataclass(frozen=True)
 class Wish:
-    """What a volume shall have: ``size`` in GiB, ``throughput`` in MB/s. What is None or empty stays as it is."""
+    """Desired volume settings: ``size`` in GiB, ``throughput`` in MB/s. Empty fields are left unchanged."""
 
     size: int
     type: str = ""
@@ -48,9 +48,9 @@ class Wish:
 
 @dataclass(frozen=True, kw_only=True)
 class AdjustVolume(Step):
-    """Bring ``volume``, the PersistentVolume of a claim, to ``wish``, or look how far AWS is.
+    """Modify the PersistentVolume ``volume`` through the AWS API, or poll a modification in progress.
 
-    ``pod``: where the file system has to be grown afterwards, by name; empty where the claim's driver does it.
+    ``pod`` is the pod in which to grow the file system afterwards; empty if the CSI driver does that.
     """
 
     namespace: str
@@ -70,7 +70,7 @@ class AdjustVolume(Step):
 
 
 def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Of the members that there are; other claims are left alone."""
+    """Modify the volumes of existing members. Other claims are left alone."""
     mode = cluster.config.kubernetes.storage_resize_mode
     if mode not in ("ebs", "mixed"):
         return
@@ -107,7 +107,7 @@ def _grown(size: Size, present: int) -> Wish | None:
 
 
 def _adjusted(cluster: Cluster, size: Size, present: int) -> Wish | None:
-    """None where the manifest leaves the kind of volume to its storage class."""
+    """Return the desired settings; None if the manifest leaves them to the storage class."""
     volume = cluster.postgresql.spec.volume
     iops = volume.iops if volume.iops and volume.iops >= LEAST_IOPS else None
     throughput = volume.throughput if volume.throughput and volume.throughput >= LEAST_THROUGHPUT else None

@@ -1,12 +1,11 @@
-"""What Patroni kept of an earlier cluster of the same name, when no data of it are left.
+"""Deletes Patroni's state from an earlier cluster with the same name, once its data is gone.
 
-Such state outlives its cluster when a deletion is cut off between the claims and Patroni's objects: the resource had no
-finalizer, and the operator ended, or a resource of the same name came first. A member with an empty volume that finds
-the key ``initialize`` and no leader waits for one, for ever (Patroni: "waiting for leader to bootstrap").
+Such state remains if a deletion without a finalizer is interrupted after the claims, because the operator stopped or
+the resource was created again. An empty member that finds the ``initialize`` key but no leader waits forever ("waiting
+for leader to bootstrap").
 
-Invariant: state goes only when it is older than the resource, so it belongs to another cluster, and when there is
-neither a StatefulSet nor a pod nor a claim. That there is no claim is not taken from the caches alone, which know ours
-by their labels: the step asks the API server for all of the namespace.
+Invariant: the state is deleted only if it is older than the resource, and if no StatefulSet, pod or claim exists. The
+caches contain only claims with our labels, so the step also lists all claims in the namespace.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ _PARTS = ("-config", "-failover", "-leader", "-sync")
 
 
 def plan_forgotten_state(cluster: Cluster) -> Iterator[Step]:
-    """To be carried out before the StatefulSet is made; nothing where the state is this cluster's own."""
+    """Delete stale state. This must run before the StatefulSet is created."""
     observed, name = cluster.observed, cluster.observed.key.name
     left = [(kind, view) for kind in _KINDS for part in _PARTS if (view := observed.child(kind, f"{name}{part}"))]
     if (
@@ -49,7 +48,7 @@ def plan_forgotten_state(cluster: Cluster) -> Iterator[Step]:
 
 
 def _is_older(cluster: Cluster, view: View) -> bool:
-    """By the API server's clock, which wrote both times in the same form."""
+    """True if the object is older than the resource. Both timestamps come from the API server, in one format."""
     resource = cluster.observed.resource
     made, since = view.metadata.creation_timestamp, resource.metadata.creation_timestamp if resource else None
     return bool(made and since and made < since)
