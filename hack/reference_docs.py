@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parent))
 
 from change_costs import change_costs
+from restart_causes import restarts_page
 
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, start_page
 from pgherd.api.reference.fields import fields, schemas
@@ -31,6 +32,7 @@ def documents() -> dict[str, str]:
         FIELDS: json.dumps(fields(), indent=1, ensure_ascii=False) + "\n",
         "docs/zalando/compatibility.md": compatibility_page(),
         "docs/reference/start.md": start_page(),
+        "docs/reference/restarts.md": restarts_page(),
     }
     for kind in schemas():
         name = kind.lower()

@@ -8,13 +8,16 @@ import msgspec
 from msgspec.structs import replace
 
 from desired.contexts import configuration
+from operation_objects import operation
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.history.causes import NOT_SHOWN, News, causes_of, handled, last_writer, settings_of
-from pgherd.history.ledger import Entry, Ledger, Origin
+from pgherd.history.ledger import Cause, Entry, Ledger, Origin
+from pgherd.history.recording import Moment, begin
 from pgherd.history.sentences import reasons
 from pgherd.plan.plan import Plan
+from plan.worlds import LEADER, REPLICA, plan
 
 NOTHING = Plan(Key("default", "demo"))
 AT = datetime(2026, 12, 17, 12, tzinfo=UTC)
@@ -80,3 +83,18 @@ def test_the_operators_settings_are_a_cause_in_the_first_pass_with_them() -> Non
         'kubernetes: - {"pod_service_account_name": "pods"}',
     ]
     assert causes_of(replace(ledger, entries=(ENTRY,)), resource(1), NOTHING, News(after)) == ()
+
+
+def test_a_reinitialized_replica_is_attributed_to_its_operation_and_not_to_the_previous_change() -> None:
+    """Only a ``Rebuild`` operation plans this step, so it is not a late effect like a pending restart."""
+    cluster = resource(1)
+    change = replace(ENTRY, causes=(Cause(Origin.MANIFEST),), forecast=())
+    ledger = handled(Ledger(number=2, entries=(change,)), cluster, {})
+    diverged = [LEADER, REPLICA.but(tags={"waits_for_copy": "its timeline has diverged"})]
+    assert not plan(diverged).effects
+    request = operation("Rebuild", member="acid-demo-1")
+    rebuild = plan(diverged, extra=[request])
+    before, entry = begin(ledger, rebuild, causes_of(ledger, cluster, rebuild, News()), Moment(AT, AT)).entries
+    assert before == change
+    assert entry.causes == (Cause(Origin.OPERATION, note=request["metadata"]["name"]),)
+    assert [step.kind for step in entry.steps] == ["RebuildMember"]

@@ -12,7 +12,7 @@ from pgherd.controllers.events import failure_reason
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, Running, Waiting
 from pgherd.facts.workloads import REVISION
-from pgherd.plan.members.rolling_update import reasons
+from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.status import StatusFacts, derive_status, same
 from plan.worlds import LEADER, One, make_cluster, plan
 
@@ -110,12 +110,12 @@ def reasons_after(
         "Pod": {"acid-demo-0": msgspec.structs.replace(pod, metadata=metadata, status=status)},
         "StatefulSet": {"acid-demo": msgspec.structs.replace(statefulset, status=written)},
     }
-    return dict(reasons(replace(cluster, observed=replace(observed, children=children))))
+    return dict(pods_to_recreate(replace(cluster, observed=replace(observed, children=children))))
 
 
 def test_a_corrected_manifest_reaches_a_cluster_that_could_not_be_made() -> None:
     """Patroni reads its first configuration once, so a corrected parameter needs a new pod."""
-    assert "could not make the cluster" in reasons_after(restarts=2)["acid-demo-0"]
+    assert "bootstrap failed" in reasons_after(restarts=2)["acid-demo-0"]
     assert reasons_after(restarts=0) == {}, "it may still be making the cluster, which can take hours"
     assert reasons_after(restarts=2, container=ContainerState(running=Running())) == {}, (
         "it may be restoring data again"

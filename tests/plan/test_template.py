@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from pgherd.facts.instances import Instance
-from pgherd.plan.comparison.template import images, outdated, template_digest, template_of, with_digest
+from pgherd.plan.comparison.template import images, template_digest, template_of, with_digest
+from pgherd.plan.members.causes import template_reason
 
 CONTAINER: dict[str, Any] = {
     "name": "postgres",
@@ -87,7 +88,7 @@ def test_outdated() -> None:
     pod = Instance("db-0", 0, "u", template=template_of(STATEFULSET), images={"postgres": "spilo:1", "injected": "x"})
 
     def why(lazy: bool = False, **facts: Any) -> str:
-        return outdated(replace(pod, **facts), STATEFULSET, lazy=lazy)
+        return template_reason(replace(pod, **facts), STATEFULSET, lazy=lazy)
 
     assert why() == ""
     assert why(template="") == ""

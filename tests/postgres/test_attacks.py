@@ -27,6 +27,7 @@ from pgherd.errors import PgherdError
 from pgherd.facts.declared import Declared
 from pgherd.observe.databases import Databases
 from pgherd.plan.databases.sql_steps import SetRoleSetting, SqlStep
+from pgherd.plan.disturbance import Pass
 from pgherd.plan.planner import CONCERNS
 from pgherd.postgres.connection import connect
 from plan.worlds import LEADER, make_cluster
@@ -300,7 +301,7 @@ async def ours(server: Server, names: Names, options: Mapping[str, Any]) -> None
     for _ in range(PASSES):
         catalogs = await Databases().look(cluster.observed, context, [server.address()])
         seen = replace(cluster, context=context, observed=replace(cluster.observed, catalogs=catalogs))
-        items = [item for concern in CONCERNS if concern.name in IN_DATABASES for item in concern.plan(seen)]
+        items = [item for concern in CONCERNS if concern.name in IN_DATABASES for item in concern.plan(Pass.of(seen))]
         steps = [item for item in items if isinstance(item, SqlStep) and item not in done]
         if not steps:
             break

@@ -26,9 +26,9 @@ from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Duration
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
+from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.members.rolling_update import trouble_of
-from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.operations.steps import is_bookkeeping
 from pgherd.plan.plan import Blocked, Plan
 from pgherd.plan.planner import plan_cluster
@@ -113,9 +113,9 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
     world.observed = _begun(world.observed, world.now)
     plan = Plan(world.observed.key)
     for number in range(1, PASSES + 1):
-        cluster = world.cluster
-        plan = plan_cluster(cluster)
-        waiting.note(plan, disturbing_operation(cluster))
+        this = Pass.of(world.cluster)
+        plan = plan_cluster(this)
+        waiting.note(plan, this.disturbing_operation())
         taken = [
             ForecastStep(number, section.concern, step, measured.seconds_of(step), measured.pause_of(step))
             for section in plan.sections

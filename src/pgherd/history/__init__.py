@@ -4,11 +4,12 @@ Invariant: a step is recorded before it starts, so an operator crash leaves no g
 own plan whether the step was done: a step that is planned again was not.
 
 =============  =====================================================================================
-``ledger``     the record itself: entries with their causes and steps
-``recording``  how a pass changes it
-``causes``     the manifest as it was handled last, and what differs from it now
-``durations``  how long steps took, for the next forecast
-``pages``      the form in which it is stored: the newest entries as plain JSON, older ones compressed
-``failovers``  changes of the leader that nobody asked for, from what Patroni keeps itself
+``ledger``     the data types: entries with their causes and steps
+``recording``  updates in each pass
+``causes``     changes since the manifest and configuration were last reconciled
+``durations``  measured step durations, for the next forecast
+``pages``      the storage format: recent entries as JSON, older ones compressed
+``failovers``  unplanned leader changes, from Patroni's timeline history
+``sentences``  descriptions of entries for users
 =============  =====================================================================================
 """

@@ -2,9 +2,9 @@
 
 ::
 
-    begin ──► the steps stand there ──► the next pass begins others, or has nothing left to do ──► they have ended
+    begin ──► steps are recorded ──► the next pass starts other steps, or has nothing to do ──► steps have ended
                     │
-                    └─ planned again: the step was refused, or the operator died before it; it is not told twice
+                    └─ planned again: the step failed or the operator crashed first; it is recorded only once
 
 A step that disturbs clients ends when the cluster is healthy again, not when its request returns. It stays open while
 the plan waits. Its duration is known only if the same operator process saw it start and end.

@@ -1,18 +1,21 @@
-"""From what is and what is wanted to a plan: pure functions, which do no I/O and ask no clock.
+"""Computes a plan from the observed and the desired state. All functions are pure: no I/O and no clock.
 
-==================  ====================================================================================
-``planner``         the list of concerns: what is planned, in which order, and what needs what
-``plan``, ``steps`` what a plan is made of
-``cluster``         what every concern looks at
-``apply``           when a child object has to be written
-``status``          what the status of the resource says
-``members/``        the StatefulSet and its pods: number, rolling updates, restarts, configuration
-``leadership/``     who may lead, and when the leadership is handed over
-``databases/``      Secrets, roles, databases and what is inside them
-``volumes/``        volumes that grow, and data that outlived their cluster
-``children/``       poolers, backup job, event streams, accounts, and what is left over of them
-``takeover/``       the first pass over a cluster that another operator made
-``deletion/``       the last passes
-``comparison/``     is what is there as it is wanted?
-==================  ====================================================================================
+==============================  ==============================================================================
+``planner``                     the list of concerns, with their order and dependencies
+``disturbance``                 the precedence of actions that disturb clients
+``windows``, ``rollout_slots``  when such actions have to wait
+``cluster``, ``context``        the input of every concern
+``plan``, ``steps``             the data types of a plan
+``apply``                       when a child object must be written
+``status``                      the status and conditions of the resource
+``takeover``                    adoption of a cluster from the Zalando operator
+``members/``                    scaling, configuration and rolling updates; ``causes`` lists why pods restart
+``operations/``                 switchovers, upgrades, restores and other ``PostgresOperation`` actions
+``leadership/``                 switchover candidates, dead leaders, standby clusters
+``databases/``                  Secrets, roles, databases and the objects in them
+``volumes/``                    resizing, disk space and retained data
+``children/``                   poolers, backup jobs, event streams and the service account
+``deletion/``                   the finalizer and the tear-down
+``comparison/``                 comparison of live and desired objects
+==============================  ==============================================================================
 """

@@ -7,6 +7,8 @@ error. The concerns that need it are skipped, and the others continue.
 A concern needs another only if continuing without it would lose data, cause an outage or record something false. A
 comment explains each dependency. Dependencies between SQL statements are declared on the steps
 (:mod:`pgherd.plan.databases.sql_steps`).
+
+The concerns that can disturb clients take their steps from :mod:`pgherd.plan.disturbance`, which sets their precedence.
 """
 
 from __future__ import annotations
@@ -38,15 +40,11 @@ from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
 from pgherd.plan.deletion.finalizer import plan_finalizer
 from pgherd.plan.deletion.temporary_clone import plan_end_of_look
-from pgherd.plan.leadership.cluster_role import plan_cluster_role
+from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.stale_primaries import plan_former_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_place
-from pgherd.plan.members.maintenance import plan_configuration, plan_restarts, plan_rolling_update
-from pgherd.plan.members.node_drain import plan_departure
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
-from pgherd.plan.members.statefulset import plan_pods
-from pgherd.plan.operations.operations import plan_operations
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Step
@@ -64,7 +62,7 @@ class Concern:
     """
 
     name: str
-    plan: Callable[[Cluster], Iterable[Step | Blocked]]
+    plan: Callable[[Pass], Iterable[Step | Blocked]]
     needs: tuple[Concern, ...] = ()
     independent: bool = False
 
@@ -75,9 +73,9 @@ CONCERNS = (
     # Without the finalizer, a temporary clone could leave its volume behind.
     Concern("end of a look", plan_end_of_look, needs=(finalizer,)),
     # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
-    Concern("operations", plan_operations),
+    Concern("operations", lambda this: this.operations),
     # No dependencies, because a node drain waits for this switchover.
-    Concern("leaving a node", plan_departure),
+    Concern("leaving a node", lambda this: this.node_drain),
     # No dependencies, because the primary Service must never route to two pods.
     Concern("former primaries", plan_former_primaries, independent=True),
     place := Concern("place", plan_place),
@@ -112,7 +110,7 @@ CONCERNS = (
     # Pods start without Services, budgets and the other Secrets.
     pods := Concern(
         "pods",
-        plan_pods,
+        lambda this: this.pods,
         needs=(place, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints),
     ),
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
@@ -121,12 +119,12 @@ CONCERNS = (
     Concern("Patroni's objects", plan_adopted, independent=True),
     Concern("first start", plan_bootstrap),
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
-    Concern("configuration", plan_configuration, needs=(pods,)),
-    Concern("role of the cluster", plan_cluster_role, needs=(pods,)),
+    Concern("configuration", lambda this: this.configuration, needs=(pods,)),
+    Concern("role of the cluster", lambda this: this.cluster_role, needs=(pods,)),
     # PostgreSQL restarts inside its pod, which needs nothing else.
-    Concern("restarts", plan_restarts),
+    Concern("restarts", lambda this: this.restarts),
     # A pod that is deleted has to come back, from the right template.
-    Concern("rolling update", plan_rolling_update, needs=(pods,)),
+    Concern("rolling update", lambda this: this.rolling_update, needs=(pods,)),
     # Flags the pods before it changes the password that they started with.
     Concern("pod logins", plan_pod_logins),
     # The steps themselves make a role wait for its Secret, and a database for its owner.
@@ -160,21 +158,22 @@ CONCERNS = (
 
 def plan_cluster(cluster: Cluster) -> Plan:
     """Plan everything for one cluster whose manifest can be read."""
+    this = Pass.of(cluster)
     sections: list[Section] = []
     left_out: set[str] = set()
     for concern in CONCERNS:
         needs = tuple(need.name for need in concern.needs)
         possible = left_out.isdisjoint(needs)
-        section = replace(_section(concern, cluster) if possible else Section(concern.name), needs=needs)
+        section = replace(_section(concern, this) if possible else Section(concern.name), needs=needs)
         sections.append(section)
         if not possible or section.fault is not None:
             left_out.add(concern.name)
     return Plan(cluster.observed.key, tuple(sections))
 
 
-def _section(concern: Concern, cluster: Cluster) -> Section:
+def _section(concern: Concern, this: Pass) -> Section:
     try:
-        items = tuple(concern.plan(cluster))
+        items = tuple(concern.plan(this))
     except ManifestError as fault:
         return Section(concern.name, fault=fault)
     return Section(

@@ -21,7 +21,7 @@ from hashlib import blake2b
 from typing import Any
 
 from pgherd.api.quantity import parse
-from pgherd.facts.instances import ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, Instance
+from pgherd.facts.instances import TEMPLATE_DIGEST
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
@@ -94,25 +94,6 @@ def images(statefulset: Manifest) -> dict[str, str]:
     spec = statefulset["spec"]["template"]["spec"]
     containers = [*spec.get("containers", []), *spec.get("initContainers", [])]
     return {container["name"]: container["image"] for container in containers}
-
-
-def outdated(instance: Instance, statefulset: Manifest, *, lazy: bool) -> str:
-    """Why this pod must be made anew to be as the template wants it; empty when it need not.
-
-    A pod without a digest was made by another operator; nothing is known against it. It gets the digest as soon as
-    pgherd has written the StatefulSet (:mod:`pgherd.plan.members.pod_annotations`), so that later changes reach it.
-    """
-    if instance.flagged:
-        reason = instance.annotations.get(ROLLING_UPDATE_REASON, "")
-        return f"it carries the rolling update flag: {reason}" if reason else "it carries the rolling update flag"
-    if instance.template and instance.template != template_of(statefulset):
-        change = (statefulset.get("metadata", {}).get("annotations") or {}).get(CHANGE, "")
-        return f"the pod template changed{f': {change}' if change else ''}"
-    if not lazy:
-        for name, image in images(statefulset).items():
-            if instance.images.get(name, image) != image:
-                return f"the image of container {name} changed to {image}"
-    return ""
 
 
 def _container(container: Mapping[str, Any]) -> Manifest:

@@ -55,11 +55,8 @@ def role_change(observed: Observed, context: Context) -> RoleChange | None:
     return RoleChange(patch[SECTION] is None, source.get("host") or "", int(source.get("port") or 5432), patch)
 
 
-def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_cluster_role(cluster: Cluster, change: RoleChange) -> Iterator[Step | Blocked]:
     """Change the role of the cluster, or report why that is not safe yet."""
-    change = role_change(cluster.observed, cluster.context)
-    if change is None:
-        return
     objection = _promotion(cluster, change) if change.promotes else _demotion(cluster, change)
     if objection:
         what = "the promotion" if change.promotes else f"following {_name(cluster, change)}"

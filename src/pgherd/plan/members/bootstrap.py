@@ -10,15 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
-from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.pods.service_account import account_name
-from pgherd.facts.instances import Instance
-from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
-from pgherd.plan.volumes.kept_data import is_initialized
 
 PATIENCE = 180.0
 """Seconds after a pod's start. Patroni normally creates its first object within a few seconds."""
@@ -47,23 +42,6 @@ def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
             f"kubectl auth can-i --list -n {namespace} --as=system:serviceaccount:{namespace}:{account} the rights",
             alarm=True,
         )
-
-
-def corrected(cluster: Cluster, instance: Instance) -> str:
-    """Why a pod that could not make the cluster is recreated; empty if it is not.
-
-    Patroni takes its first configuration from the environment of the pod. It reaches a running cluster in another way,
-    so a change of it recreates no other pod. Here no data can be lost: no member has ever started. A container that
-    runs may be restoring data for hours, also after a restart, so the pod is recreated only between two tries.
-    """
-    pod, statefulset = cluster.observed.child("Pod", instance.name), cluster.observed.statefulset
-    if not isinstance(pod, Pod) or statefulset is None or cluster.config.etcd_host or is_initialized(cluster):
-        return ""
-    container, revision = pod.container(DATABASE_CONTAINER), pod.metadata.labels.get(REVISION)
-    has_failed = container is not None and container.restart_count > 0 and container.state.running is None
-    if not has_failed or not revision or revision == statefulset.status.update_revision:
-        return ""
-    return "it could not make the cluster, and the first configuration changed"
 
 
 _OBJECTS = ("config", "leader")

@@ -5,49 +5,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from typing import Any
 
 from pgherd.api.conditions import ConditionType
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
-from pgherd.facts.members import Member, PatroniCluster
-from pgherd.facts.unknown import Unknown
+from pgherd.facts.members import Member
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
-from pgherd.plan.leadership.cluster_role import plan_cluster_role, role_change
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.members.node_drain import leaves_now
-from pgherd.plan.members.restart_order import only_decreases, restart_order, take_smaller_values_at
-from pgherd.plan.members.rolling_update import plan_rolling, reasons
-from pgherd.plan.members.scaling import live_replicas, plan_scale
-from pgherd.plan.members.statefulset import keeps_template
-from pgherd.plan.operations.operations import disturbing_operation
+from pgherd.plan.members.causes import restart_reason
+from pgherd.plan.members.restart_order import only_decreases, take_smaller_values_at
+from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
-from pgherd.plan.steps import ChangeClusterRole, PatchDynamicConfiguration, RestartMember, Step, Wait
+from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step, Wait
 
 DEFAULT_LOOP_WAIT = 10.0
 LOOK_AGAIN = 10.0
 LONG_AGO = datetime.fromtimestamp(0, UTC)
 
 
-def plan_configuration(cluster: Cluster) -> Iterator[Step]:
+def plan_configuration(cluster: Cluster, dynamic: Mapping[str, Any], *, changes_role: bool) -> Iterator[Step]:
     """Patch Patroni's dynamic configuration where it differs from the desired one."""
-    if plan_scale(cluster).disturbs:
-        yield Wait(reason="the number of members changes first", seconds=LOOK_AGAIN)
-        return
-    patroni = cluster.observed.patroni
-    if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
-        return
-    if keeps_template(cluster):
-        return  # the StatefulSet records which keys are ours, before Patroni has them
     dropped = dropped_keys(cluster.observed, cluster.context)
-    patch = in_time(cluster, configuration_patch(cluster.context, patroni.dynamic, dropped), patroni.dynamic)
-    if role_change(cluster.observed, cluster.context) is not None:
+    patch = in_time(cluster, configuration_patch(cluster.context, dynamic, dropped), dynamic)
+    if changes_role:
         del patch[SECTION]  # a separate concern, which checks the source first
     if not patch:
         return
@@ -59,20 +47,15 @@ def plan_configuration(cluster: Cluster) -> Iterator[Step]:
         patch=patch,
         addresses=tuple(instance.address for instance in sorted(running, key=lambda instance: not instance.is_leader)),
     )
-    pause = patroni.dynamic.get("loop_wait", DEFAULT_LOOP_WAIT)
+    pause = dynamic.get("loop_wait", DEFAULT_LOOP_WAIT)
     yield Wait(
         reason="Patroni takes over the configuration in its next loop",
         seconds=float(pause if isinstance(pause, int | float) else DEFAULT_LOOP_WAIT) + 2,
     )
 
 
-def plan_restarts(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Restart the next member that has a pending restart."""
-    patroni = cluster.observed.patroni
-    pending = restart_order(patroni) if isinstance(patroni, PatroniCluster) else ()
-    if not pending or _is_busy(cluster):
-        return
-    outdated = reasons(cluster)
+def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping[str, str]) -> Iterator[Step | Blocked]:
+    """Restart the next of the ``pending`` members. Those with ``outdated`` pods are left to the rolling update."""
     for member in pending:
         instance = next((instance for instance in cluster.observed.instances if instance.name == member.name), None)
         if instance is None or instance.terminating or instance.name in outdated:
@@ -104,14 +87,6 @@ def plan_restarts(cluster: Cluster) -> Iterator[Step | Blocked]:
         return
 
 
-def plan_rolling_update(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """The next pod to make anew, unless something else happens to a member in this pass."""
-    if not reasons(cluster) or _is_busy(cluster) or keeps_template(cluster):
-        return
-    if not any(isinstance(item, RestartMember) for item in plan_restarts(cluster)):
-        yield from plan_rolling(cluster)
-
-
 def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
     """Wait until the replica has replayed the primary's decreased values; None if no wait is needed."""
     leader, resource = cluster.observed.leader, cluster.observed.resource
@@ -125,12 +100,6 @@ def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
     return Wait(reason=reason, seconds=seconds) if seconds > 0 else None
 
 
-def _is_busy(cluster: Cluster) -> bool:
-    """Whether the leadership moves, a member goes, or the configuration changes in this pass."""
-    turns = any(isinstance(item, ChangeClusterRole) for item in plan_cluster_role(cluster))
-    return turns or bool(disturbing_operation(cluster)) or leaves_now(cluster) or any(plan_configuration(cluster))
-
-
 def _restart(cluster: Cluster, member: Member, instance: Instance) -> Step | Blocked:
     sick = [
         instance.name
@@ -139,9 +108,8 @@ def _restart(cluster: Cluster, member: Member, instance: Instance) -> Step | Blo
     ]
     if sick:
         return Blocked(f"restart PostgreSQL in {member.name}", f"{', '.join(sick)} is not healthy")
-    changed = ", ".join(f"{change.parameter} {change.old} → {change.new}" for change in member.pending_changes)
     return RestartMember(
-        reason=f"a parameter needs a restart: {changed}" if changed else "a parameter needs a restart",
+        reason=restart_reason(member),
         member=member.name,
         address=instance.address,
         primary=member.is_leader,

@@ -21,7 +21,6 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.windows import has_windows, held_until_window, may_interrupt, until_window
@@ -31,15 +30,20 @@ UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 """Taint of a cordoned node."""
 
 
-def plan_departure(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Switch over from a draining node, or report why not. Does nothing for a cluster that is scaling to zero."""
+def leader_must_leave(cluster: Cluster) -> bool:
+    """True if the leader's node is draining and the cluster is not scaling to zero."""
+    observed, leader = cluster.observed, cluster.observed.leader
+    if leader is None or not isinstance(observed.patroni, PatroniCluster):
+        return False
+    return leader.node in observed.leaving and replica_count(cluster.context) > 0
+
+
+def plan_node_drain(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Switch over from the draining node, or report why not. Requires :func:`leader_must_leave`."""
     observed, replicas = cluster.observed, replica_count(cluster.context)
     leader, patroni = observed.leader, observed.patroni
-    if leader is None or not isinstance(patroni, PatroniCluster) or leader.node not in observed.leaving or not replicas:
-        return
-    if operation := disturbing_operation(cluster):
-        yield Wait(reason=f"PostgresOperation {operation} goes first", seconds=LOOK_AGAIN)
-        return
+    assert leader is not None
+    assert isinstance(patroni, PatroniCluster)
     reason = f"node {leader.node} is {observed.leaving[leader.node]}"
     subject = f"hand over from {leader.name} ({reason})"
     if len(observed.instances) == 1:
@@ -87,8 +91,3 @@ def _has_no_other_place(cluster: Cluster) -> str:
         ):
             return "its pod tolerates cordoned nodes (spec.tolerations), and could come back to this one"
     return ""
-
-
-def leaves_now(cluster: Cluster) -> bool:
-    """Whether the leadership leaves a node in this pass: then nothing else happens that clients notice."""
-    return any(isinstance(item, Switchover) for item in plan_departure(cluster))

@@ -23,52 +23,30 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.template import is_written, outdated
+from pgherd.plan.comparison.template import is_written
 from pgherd.plan.databases.passwords import changed_login
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.members.bootstrap import corrected
-from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.scaling import live_replicas
-from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
-from pgherd.plan.steps import Apply, Delete, RecreatePod, Step, Switchover, Wait
+from pgherd.plan.steps import RecreatePod, Step, Switchover, Wait
 
 LOOK_AGAIN = 10.0
 GO_ON = Wait(reason="the rolling update goes on when all members are well", seconds=LOOK_AGAIN)
 
 
-def reasons(cluster: Cluster) -> Mapping[str, str]:
-    """Name of each pod that is to be made anew → why. One that is being removed is not."""
-    lazy = bool(cluster.config.enable_lazy_spilo_upgrade)
-    by_name = {
-        instance.name: outdated(instance, cluster.statefulset, lazy=lazy)
-        or corrected(cluster, instance)
-        or _leaves(cluster, instance)
-        for instance in cluster.observed.instances
-        if not instance.terminating and instance.ordinal < live_replicas(cluster)
-    }
-    return {name: reason for name, reason in by_name.items() if reason}
-
-
-def _leaves(cluster: Cluster, instance: Instance) -> str:
-    if not moves_alone(cluster, instance):
-        return ""
-    return f"it is the only member, and its node {instance.node} is {cluster.observed.leaving[instance.node]}"
-
-
-def plan_rolling(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Recreate the next outdated pod, or report why it has to wait."""
-    statefulset, outdated_pods = cluster.statefulset, reasons(cluster)
-    current = cluster.observed.statefulset
-    being_written = any(isinstance(item, Apply | Delete) for item in plan_pods(cluster))
+def plan_rolling_update(
+    cluster: Cluster, outdated_pods: Mapping[str, str], *, being_written: bool
+) -> Iterator[Step | Blocked]:
+    """Recreate the next outdated pod, or report why not. ``being_written``: this pass changes the StatefulSet."""
+    statefulset, current = cluster.statefulset, cluster.observed.statefulset
     if current is None or being_written or not is_written(current, statefulset):
         yield Wait(reason="pods are made anew once the StatefulSet has the new template", seconds=LOOK_AGAIN)
         return
     stale = [instance for instance in cluster.observed.instances if instance.name in outdated_pods]
-    chosen = min(stale, key=turn)
+    chosen = min(stale, key=_order)
     subject = f"recreate Pod/{chosen.name} ({outdated_pods[chosen.name]})"
     if objection := _objection(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
         yield Blocked(subject, objection)
@@ -90,7 +68,7 @@ def plan_rolling(cluster: Cluster) -> Iterator[Step | Blocked]:
     yield GO_ON
 
 
-def turn(instance: Instance) -> tuple[bool, bool, bool, bool, bool, int]:
+def _order(instance: Instance) -> tuple[bool, bool, bool, bool, bool, int]:
     """Sort key for the order in which outdated pods are recreated.
 
     Unhealthy pods go first: deleting them costs nothing, and waiting for them could take forever. Among stopped pods,

@@ -24,8 +24,6 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.members.hibernation import wakes_alone
-from pgherd.plan.members.node_drain import leaves_now
-from pgherd.plan.operations.operations import disturbing_operation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
@@ -54,6 +52,14 @@ def live_replicas(cluster: Cluster) -> int:
     return max((instance.ordinal + 1 for instance in cluster.observed.instances), default=0)
 
 
+def is_shrinking(cluster: Cluster) -> bool:
+    """True if the next scaling step removes one member and keeps others."""
+    current = live_replicas(cluster)
+    if cluster.postgresql.spec.hibernated:
+        return current > 1
+    return 0 < replica_count(cluster.context) < current and not wakes_alone(cluster)
+
+
 def plan_scale(cluster: Cluster) -> Scale:
     """Return the next step from the live replica count towards the desired one."""
     current, desired = live_replicas(cluster), replica_count(cluster.context)
@@ -71,9 +77,6 @@ def plan_scale(cluster: Cluster) -> Scale:
 
 def _fall_asleep(cluster: Cluster, current: int) -> Scale:
     """Scale down to member 0, which then has every row, and then to zero."""
-    if operation := disturbing_operation(cluster):
-        reason = f"PostgresOperation {operation} goes first"
-        return Scale(current, (Wait(reason=reason, seconds=LOOK_AGAIN),))
     if current > 1:
         return _shrink(cluster, current, 1)
     if any(instance.ordinal for instance in cluster.observed.instances):
@@ -91,11 +94,7 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     subject = f"scale from {current} to {desired}"
     observed = cluster.observed
     leader = observed.leader
-    if leaves_now(cluster):
-        yield Wait(reason="the primary leaves its node before members are removed", seconds=LOOK_AGAIN)
-    elif operation := disturbing_operation(cluster, now=True):
-        yield Wait(reason=f"PostgresOperation {operation} goes first", seconds=LOOK_AGAIN)
-    elif observed.statefulset is None:
+    if observed.statefulset is None:
         yield Wait(reason="the StatefulSet is made anew before members are removed", seconds=LOOK_AGAIN)
     elif any(instance.ordinal >= current for instance in observed.instances):
         yield Wait(reason=STILL_THERE, seconds=LOOK_AGAIN)

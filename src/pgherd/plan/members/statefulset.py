@@ -16,7 +16,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
 from pgherd.plan.members.hibernation import plan_mark
-from pgherd.plan.members.scaling import plan_scale
+from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import after_others
@@ -29,7 +29,8 @@ LOOK_FOR_OBJECT = 10.0
 NEW_TEMPLATE = "the new pod template"
 
 
-def plan_pods(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
+    """Write the StatefulSet with the replica count that ``scale`` allows in this pass."""
     manifest = cluster.statefulset
     current = cluster.observed.statefulset
     if current is not None and current.metadata.deleting:
@@ -47,7 +48,6 @@ def plan_pods(cluster: Cluster) -> Iterator[Step | Blocked]:
     if nobody and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
         yield Blocked("the start of the members", reason, alarm=True)
         return
-    scale = plan_scale(cluster)
     yield from plan_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.observed.named.missing:
@@ -74,13 +74,6 @@ def _replace(current: StatefulSet, field: str) -> Iterator[Step]:
         leaves="its pods",
     )
     yield Wait(reason="the StatefulSet is being replaced", seconds=LOOK_AGAIN)
-
-
-def keeps_template(cluster: Cluster) -> bool:
-    """True if the new template waits for other clusters or a missing object. Then nothing that needs it is done."""
-    if not cluster.observed.others_first and not cluster.observed.named.missing:
-        return False
-    return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in plan_pods(cluster))
 
 
 def _write(cluster: Cluster, current: StatefulSet | None, manifest: Manifest) -> Iterator[Apply]:

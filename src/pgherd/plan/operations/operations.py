@@ -28,7 +28,7 @@ from pgherd.plan.operations.rollback import confirm, revert
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.upgrade import upgrade
-from pgherd.plan.steps import Delete, Impact, PatchObject, Step, Wait
+from pgherd.plan.steps import Delete, PatchObject, Step, Wait
 
 KEPT = 20
 KEPT_FOR = timedelta(days=30)
@@ -51,35 +51,32 @@ ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Move": move,
     "Restore": restore,
 }
-DISTURBING = ("Switchover", "Failover", "Restart", "Upgrade", "Revert", "Promote", "Demote", "Move", "Restore")
-"""Actions during which the planner starts no restart or switchover of its own."""
 
 
-def plan_operations(cluster: Cluster) -> Iterator[Step]:
+class Queue:
+    """The unfinished operations in the order in which they run. The progress of each is computed once, on demand."""
+
+    def __init__(self) -> None:
+        self._progress: dict[str, Progress] = {}
+
+    def of(self, cluster: Cluster) -> Iterator[tuple[PostgresOperation, Progress]]:
+        for operation in _unfinished(cluster):
+            name = operation.metadata.name
+            if name not in self._progress:
+                self._progress[name] = _next(cluster, operation)
+            yield operation, self._progress[name]
+
+
+def plan_operations(cluster: Cluster, queue: Queue) -> Iterator[Step]:
     """Update the status of each operation and advance the running one."""
     present = None
-    for operation in _unfinished(cluster):
-        progress = _next(cluster, operation)
+    for operation, progress in queue.of(cluster):
         if present is not None and progress.phase is not Phase.FAILED:
             progress = pending(f"waits for {present.metadata.name}", look_again=False)
         elif progress.phase is Phase.RUNNING:
             present = operation
         yield from _carry_out(cluster, operation, progress)
     yield from _forget(cluster)
-
-
-def disturbing_operation(cluster: Cluster, *, now: bool = False) -> str:
-    """Name of the operation under way that moves the leadership or restarts members; empty when none does.
-
-    ``now``: only one that does so in this very pass, and does not wait for something.
-    """
-    for operation in _unfinished(cluster):
-        progress = _next(cluster, operation)
-        if progress.phase is Phase.RUNNING:
-            is_noticed = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in progress.act)
-            disturbs = is_noticed or (not now and operation.spec.action in DISTURBING)
-            return operation.metadata.name if disturbs else ""
-    return ""
 
 
 def _unfinished(cluster: Cluster) -> list[PostgresOperation]:

@@ -1,0 +1,168 @@
+"""Decides which action may disturb clients in a pass. These are all such actions on members, by precedence:
+
+=  ==============  ==========================================================================================
+1  operation       Requested by a user, so it waits for nothing below.
+2  node drain      Waits for 1.
+3  scaling down    Waits for 1 and 2.
+4  cluster role    Promotion or demotion. Waits only for its source.
+5  configuration   Waits for 3, and while the new pod template is held back.
+6  restart         Waits for 1 to 5, so that one restart applies all changed parameters.
+7  rolling update  Waits for 1 to 6, and while the new pod template is held back (spec lifecycle 3.2, 9.7).
+=  ==============  ==========================================================================================
+
+An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
+that waits for an unhealthy member does not prevent the repair of that member's pod.
+
+The planners of these actions do not call each other. Each checks its own safety conditions, maintenance window
+(:mod:`pgherd.plan.windows`) and rollout slot (:mod:`pgherd.plan.rollout_slots`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cached_property
+
+from pgherd.api.operation import Phase
+from pgherd.facts.members import PatroniCluster
+from pgherd.facts.unknown import Unknown
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, role_change
+from pgherd.plan.members.causes import pods_to_recreate
+from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
+from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
+from pgherd.plan.members.restart_order import restart_order
+from pgherd.plan.members.rolling_update import plan_rolling_update
+from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
+from pgherd.plan.members.statefulset import NEW_TEMPLATE, plan_pods
+from pgherd.plan.operations.operations import Queue, plan_operations
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
+
+Items = tuple[Step | Blocked, ...]
+
+RECHECK = 10.0
+DISTURBING = ("Switchover", "Failover", "Restart", "Upgrade", "Revert", "Promote", "Demote", "Move", "Restore")
+"""Operations during which the planner starts no restart or switchover of its own."""
+
+
+class Pass(Cluster):
+    """A cluster with the disturbing actions of one pass, in order of precedence.
+
+    Each action is planned once, on first use, and reads only the actions above it. It consults them only if it has work
+    to do, so that a ManifestError does not spread to unrelated concerns.
+    """
+
+    @staticmethod
+    def of(cluster: Cluster) -> Pass:
+        """Start a pass over the cluster, unless it is one already."""
+        if isinstance(cluster, Pass):
+            return cluster
+        return Pass(cluster.observed, cluster.config, cluster.context, cluster.now)
+
+    @cached_property
+    def operations(self) -> Items:
+        return tuple(plan_operations(self, self._queue))
+
+    @cached_property
+    def node_drain(self) -> Items:
+        if not leader_must_leave(self):
+            return ()
+        return self._wait_for_operation() or tuple(plan_node_drain(self))
+
+    @cached_property
+    def scaling(self) -> Scale:
+        current = live_replicas(self)
+        if current and self.postgresql.spec.hibernated and (wait := self._wait_for_operation()):
+            return Scale(current, wait)
+        if is_shrinking(self):
+            if _has(self.node_drain, Switchover):
+                return Scale(current, _wait("the primary leaves its node before members are removed"))
+            if wait := self._wait_for_operation(now=True):
+                return Scale(current, wait)
+        return plan_scale(self)
+
+    @cached_property
+    def pods(self) -> Items:
+        """The steps for the StatefulSet, which carry out the scaling."""
+        return tuple(plan_pods(self, self.scaling))
+
+    @cached_property
+    def cluster_role(self) -> Items:
+        return tuple(plan_cluster_role(self, self._role_change)) if self._role_change else ()
+
+    @cached_property
+    def configuration(self) -> Items:
+        if self.scaling.disturbs:
+            return _wait("the number of members changes first")
+        patroni = self.observed.patroni
+        if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
+            return ()
+        if self._template_is_held():
+            return ()  # the StatefulSet must record the managed keys before Patroni gets them
+        return tuple(plan_configuration(self, patroni.dynamic, changes_role=self._role_change is not None))
+
+    @cached_property
+    def restarts(self) -> Items:
+        patroni = self.observed.patroni
+        pending = restart_order(patroni) if isinstance(patroni, PatroniCluster) else ()
+        if not pending or self._is_busy():
+            return ()
+        return tuple(plan_restarts(self, pending, self._outdated))
+
+    @cached_property
+    def rolling_update(self) -> Items:
+        if not self._outdated or self._is_busy() or self._template_is_held() or _has(self.restarts, RestartMember):
+            return ()
+        return tuple(plan_rolling_update(self, self._outdated, being_written=_has(self.pods, Apply, Delete)))
+
+    def disturbing_operation(self, *, now: bool = False) -> str:
+        """Return the name of the running operation if it changes the leader or restarts members; otherwise empty.
+
+        With ``now``, it counts only if it does so in this pass, not while it waits.
+        """
+        for operation, progress in self._queue.of(self):
+            if progress.phase is Phase.RUNNING:
+                is_noticed = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in progress.act)
+                disturbs = is_noticed or (not now and operation.spec.action in DISTURBING)
+                return operation.metadata.name if disturbs else ""
+        return ""
+
+    def _wait_for_operation(self, *, now: bool = False) -> Items:
+        name = self.disturbing_operation(now=now)
+        return _wait(f"PostgresOperation {name} goes first") if name else ()
+
+    def _is_busy(self) -> bool:
+        """True if one of the actions 1 to 5 runs in this pass."""
+        return (
+            bool(self.disturbing_operation())
+            or _has(self.node_drain, Switchover)
+            or self.scaling.disturbs
+            or _has(self.cluster_role, ChangeClusterRole)
+            or bool(self.configuration)
+        )
+
+    def _template_is_held(self) -> bool:
+        """True if the new pod template waits for a rollout slot or a missing object."""
+        if not self.observed.others_first and not self.observed.named.missing:
+            return False
+        return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in self.pods)
+
+    @cached_property
+    def _queue(self) -> Queue:
+        return Queue()
+
+    @cached_property
+    def _role_change(self) -> RoleChange | None:
+        return role_change(self.observed, self.context)
+
+    @cached_property
+    def _outdated(self) -> Mapping[str, str]:
+        return pods_to_recreate(self)
+
+
+def _has(items: Items, *kinds: type[Step]) -> bool:
+    return any(isinstance(item, kinds) for item in items)
+
+
+def _wait(reason: str) -> Items:
+    return (Wait(reason=reason, seconds=RECHECK),)

@@ -1,0 +1,144 @@
+"""Every reason for which pgherd recreates a database pod or restarts PostgreSQL.
+
+The planner takes its decisions and messages from here, and the page "When pods restart" is generated from this module.
+:mod:`pgherd.plan.disturbance` decides in which pass a restart may happen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from pgherd.api.manifest.checks import DATABASE_CONTAINER
+from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
+from pgherd.facts.members import Member
+from pgherd.facts.pods import Pod
+from pgherd.facts.workloads import REVISION
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.template import CHANGE, images, template_of
+from pgherd.plan.members.node_drain import moves_alone
+from pgherd.plan.members.scaling import live_replicas
+from pgherd.plan.steps import Manifest
+from pgherd.plan.volumes.kept_data import is_initialized
+
+
+@dataclass(frozen=True)
+class Cause:
+    """A ``message`` template for plans, events and the history, and its ``explanation`` in Markdown."""
+
+    message: str
+    explanation: str
+
+    def reason(self, detail: str = "", **fields: str) -> str:
+        """Fill in the message and append the detail, if any."""
+        message = self.message.format(**fields)
+        return f"{message}: {detail}" if detail else message
+
+
+RECREATE_POD = (
+    FLAG := Cause(
+        "it carries the rolling update flag",
+        f'The pod has the annotation `{ROLLING_UPDATE_FLAG}: "true"`. You can set it yourself. pgherd sets it when the '
+        "superuser or replication password changes, and at takeover if the Zalando operator would recreate the pod.",
+    ),
+    TEMPLATE := Cause(
+        "the pod template changed",
+        "The manifest or the operator configuration changed a field of the pod, such as resources, environment, "
+        "labels, volumes, sidecars or scheduling. The message lists the fields. Annotations need no new pod.",
+    ),
+    IMAGE := Cause(
+        "the image of container {container} changed to {image}",
+        "A container has a new image. With `enable_lazy_spilo_upgrade`, this alone does not recreate a pod.",
+    ),
+    BOOTSTRAP := Cause(
+        "bootstrap failed, and the bootstrap configuration changed",
+        "A new cluster failed to initialize, and its manifest has changed since.",
+    ),
+    NODE_DRAIN := Cause(
+        "it is the only member, and its node {node} is {state}",
+        "The node of a single-member cluster is being drained. The pod moves only in a maintenance window or after "
+        "`pgherd now`.",
+    ),
+)
+"""Causes of a rolling update. The first one that applies to a pod is reported."""
+
+RESTART_POSTGRESQL = (
+    PARAMETER := Cause(
+        "a parameter needs a restart",
+        "Patroni reports a pending restart, for example after a change to `shared_buffers` or `max_connections`.",
+    ),
+)
+"""Causes of a restart inside the running pod."""
+
+OPERATIONS = {
+    "Restart": "Restarts PostgreSQL in one member or in all, the primary last.",
+    "Switchover": "Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
+    "Failover": "Restarts the old primary as a replica when it comes back.",
+    "Rebuild": "Stops one replica and copies its data again.",
+    "Move": "Recreates each pod whose volume has the wrong storage class or is too large.",
+    "Upgrade": "Restarts all members on the new major version. Raising `spec.postgresql.version` starts it.",
+    "Restore": "Restarts all members on the restored data.",
+    "Revert": "Restarts all members on the data from before an upgrade or a restore.",
+    "Demote": "Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
+    "Rotate": "Sets the rolling update flag if it changes the superuser or replication password.",
+}
+"""Actions of a ``PostgresOperation`` that cause restarts. :mod:`pgherd.plan.operations` plans them."""
+
+
+def pods_to_recreate(cluster: Cluster) -> Mapping[str, str]:
+    """Map each pod that must be recreated to the reason. Pods that are being removed are skipped."""
+    lazy = bool(cluster.config.enable_lazy_spilo_upgrade)
+    reasons = {
+        instance.name: template_reason(instance, cluster.statefulset, lazy=lazy)
+        or _bootstrap_reason(cluster, instance)
+        or _drain_reason(cluster, instance)
+        for instance in cluster.observed.instances
+        if not instance.terminating and instance.ordinal < live_replicas(cluster)
+    }
+    return {name: reason for name, reason in reasons.items() if reason}
+
+
+def restart_reason(member: Member) -> str:
+    """Return the reason for a member's pending restart."""
+    changes = (f"{change.parameter} {change.old} → {change.new}" for change in member.pending_changes)
+    return PARAMETER.reason(", ".join(changes))
+
+
+def template_reason(instance: Instance, statefulset: Manifest, *, lazy: bool) -> str:
+    """Return why the pod is flagged or differs from the desired template; empty if it is up to date.
+
+    A pod without a digest was created by another operator and is assumed to match. It gets the digest once pgherd has
+    written the StatefulSet (:mod:`pgherd.plan.members.pod_annotations`).
+    """
+    if instance.flagged:
+        return FLAG.reason(instance.annotations.get(ROLLING_UPDATE_REASON, ""))
+    if instance.template and instance.template != template_of(statefulset):
+        return TEMPLATE.reason((statefulset.get("metadata", {}).get("annotations") or {}).get(CHANGE, ""))
+    if not lazy:
+        for name, image in images(statefulset).items():
+            if instance.images.get(name, image) != image:
+                return IMAGE.reason(container=name, image=image)
+    return ""
+
+
+def _bootstrap_reason(cluster: Cluster, instance: Instance) -> str:
+    """Return a reason if the pod failed to bootstrap with a configuration that has changed since.
+
+    Patroni reads that configuration from the pod's environment, and the template digest omits it. No data can be lost,
+    because no member has ever started. A running container may be hours into a restore, even after a restart, so the
+    pod is recreated only between two attempts.
+    """
+    pod, statefulset = cluster.observed.child("Pod", instance.name), cluster.observed.statefulset
+    if not isinstance(pod, Pod) or statefulset is None or cluster.config.etcd_host or is_initialized(cluster):
+        return ""
+    container, revision = pod.container(DATABASE_CONTAINER), pod.metadata.labels.get(REVISION)
+    has_failed = container is not None and container.restart_count > 0 and container.state.running is None
+    if not has_failed or not revision or revision == statefulset.status.update_revision:
+        return ""
+    return BOOTSTRAP.reason()
+
+
+def _drain_reason(cluster: Cluster, instance: Instance) -> str:
+    if not moves_alone(cluster, instance):
+        return ""
+    return NODE_DRAIN.reason(node=instance.node, state=cluster.observed.leaving[instance.node])
