@@ -133,7 +133,7 @@ class Comparison:
             elif line["logger"] == "pgherd.controllers.postgresql" and line["level"] == "info":
                 step = without_reason(message.removeprefix(about))
                 again = (refused and steps and steps[-1] == step) or (OF_OPERATION in message and message == former)
-                if not again and not step.startswith("write down "):
+                if not again and not step.startswith("set the phase to "):
                     steps.append(step)
                     former = message
                 refused = False

@@ -82,7 +82,7 @@ async def test_a_change_of_what_exists_is_shown_field_by_field(
     await show(server.invocation, NAME, PlanOptions(reasons=True))
     told = capsys.readouterr().out
     assert f"apply Service/{NAME}" in told
-    assert "because somebody changed a field that pgherd owns" in told
+    assert "because a field that pgherd owns was changed externally" in told
     assert 'metadata.labels.team: "another" → "acid"' in told
     live = await server.kube.get(SERVICES.at("default", NAME))
     assert live.metadata.labels["team"] == "another", "a plan changes nothing"
@@ -157,7 +157,7 @@ async def test_an_operation_is_foretold_and_not_asked_for(server: Server, capsys
     await make_cluster(server)
     await ask(server.invocation, NAME, OperationRequest("Switchover", dry_run=True))
     assert capsys.readouterr().out == (
-        f"switch over from {NAME}-0 to {NAME}-1   [switchover]\noutcome: {NAME}-1 leads\n"
+        f"switch over from {NAME}-0 to {NAME}-1   [switchover]\noutcome: {NAME}-1 is the leader\n"
     )
     assert await server.kube.list(POSTGRES_OPERATIONS) == []
 

@@ -90,4 +90,4 @@ async def test_an_account_that_may_not_be_read_is_not_made(
     assert not [step for step in steps if "ServiceAccount" in step or "RoleBinding" in step]
     held = {one["what"]: one["because"] for one in facts["heldBack"]}
     assert held.keys() == {"ServiceAccount/postgres-pod", "RoleBinding/postgres-pod"}
-    assert held["ServiceAccount/postgres-pod"].startswith("whether it exists is not known (")
+    assert held["ServiceAccount/postgres-pod"].startswith("cannot check whether it exists (")

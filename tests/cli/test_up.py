@@ -249,9 +249,9 @@ async def switched(machine: Machine) -> None:
     told = done.out
     after = next(name for name, member in (await machine.members()).items() if member["role"] == "leader")
     assert before != after
-    assert told.startswith(f"Switchover: {after} leads")
-    assert f"{after} leads already" in await machine.must("switchover", NAME, "--to", after, "--yes")
-    assert "hand the leadership over first" in (await machine.pgherd("rebuild", NAME, after, "--yes")).err
+    assert told.startswith(f"Switchover: {after} is the leader")
+    assert f"{after} is already the leader" in await machine.must("switchover", NAME, "--to", after, "--yes")
+    assert "request a Switchover first" in (await machine.pgherd("rebuild", NAME, after, "--yes")).err
 
 
 async def scaled(machine: Machine) -> None:

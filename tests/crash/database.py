@@ -22,7 +22,7 @@ from postgresql_server import SUPERUSER_PASSWORD, Server
 PORT = 5432
 CHANGES = ("ALTER", "COMMIT", "CREATE", "DROP", "GRANT", "REASSIGN", "REVOKE")
 KEEPER = "keeper"
-"""A superuser of the tests, whose password nobody rotates."""
+"""A superuser of the tests, whose password is never rotated."""
 
 
 @dataclass

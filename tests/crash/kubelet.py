@@ -87,7 +87,7 @@ class Kubelet:
         self.groups[namespace, cluster].version = int(version)
 
     def annotate(self, namespace: str, pod: str, annotations: Mapping[str, str]) -> None:
-        """What a program says on its own pod."""
+        """Annotate a pod as its own program would."""
         assert self._api is not None
         self._api.patch("pods", namespace, pod, {"metadata": {"annotations": annotations}})
 

@@ -192,7 +192,7 @@ def merge(target: dict[str, Any], patch: Mapping[str, Any]) -> None:
 
 
 def dynamic_of(pod: Mapping[str, Any]) -> dict[str, Any]:
-    """What a first member would bootstrap with: ``bootstrap.dcs`` of its environment."""
+    """The first member's configuration: ``bootstrap.dcs`` of its environment."""
     for container in pod["spec"]["containers"]:
         for entry in container.get("env") or []:
             if entry["name"] == "SPILO_CONFIGURATION":

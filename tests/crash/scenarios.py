@@ -1,4 +1,4 @@
-"""What an operator is interrupted at: one change each, from a settled start to a settled end."""
+"""Scenarios in which the operator is interrupted: one change each, from a settled start to a settled end."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Scenario:
         return run.gone if self.change is None else run.settled
 
     def check(self, run: Run) -> None:
-        """What is not visible in the objects."""
+        """State that is not visible in the objects."""
         if self.change is None:
             return
         group = run.group
@@ -93,7 +93,7 @@ SCENARIOS = {
         Scenario(
             "roll and shrink", {"numberOfInstances": 2, "resources": {"requests": {"cpu": "20m"}}}, THREE, leader=2
         ),
-        # The StatefulSet is made anew, and adopts a leader that is one too many.
+        # The StatefulSet is recreated, and adopts a leader that is one too many.
         Scenario("larger volume and shrink", {"volume": {"size": "2Gi"}, "numberOfInstances": 1}, THREE, leader=2),
         Scenario("sleep", {"hibernated": True}, THREE, leader=2),
         Scenario("wake", {"hibernated": None}, TWO, asleep=True),

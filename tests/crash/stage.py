@@ -175,7 +175,7 @@ class Run:
         self.disturbed.append(Rule(action, verb="watch", namespace=self.namespace, **fields))
 
     def often(self) -> None:
-        """Everything is listed anew twice a second instead of once an hour."""
+        """Everything is listed again twice a second instead of once an hour."""
         self.timing = replace(self.timing, relist=0.5)
 
     def revision(self) -> int:
@@ -301,7 +301,7 @@ class Run:
         return done
 
     def _caught_up(self) -> bool:
-        """Whether the operator's cache shows the present resource."""
+        """True if the operator's cache shows the present resource."""
         known = self.caches.get(POSTGRESQLS, self.namespace, NAME) if self.caches is not None else None
         resource = self.find(RESOURCES, NAME)
         versions = (known and known.metadata.resource_version, resource and resource["metadata"]["resourceVersion"])
@@ -327,7 +327,7 @@ class Run:
             return None
 
     def members(self) -> list[Object]:
-        """The database pods; those of poolers have names that nobody foresees."""
+        """The database pods; those of poolers have random names."""
         return [one for one in self.list("pods") if "connection-pooler" not in one["metadata"]["labels"]]
 
     def list(self, kind: str) -> list[Object]:
@@ -399,7 +399,7 @@ def _comparable(kind: str, found: Object) -> Object:
 
 
 def _told(record: Ledger) -> list[Any]:
-    """What the history says was done, and why: each step once, whoever died in between."""
+    """The recorded steps and their reasons: each step once, despite any crashes."""
     return [
         [
             [cause.origin for cause in entry.causes],

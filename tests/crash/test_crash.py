@@ -1,4 +1,4 @@
-"""An operator that is interrupted anywhere ends where one that is not does, and harms nobody on the way.
+"""An operator that is interrupted anywhere ends where one that is not does, and does no harm on the way.
 
 Every scenario runs once undisturbed, which gives the number of its effect calls and the picture of its end. Then it
 runs again for each of these calls and each kind of interruption (:mod:`crash.deaths`), from the same start, and has to

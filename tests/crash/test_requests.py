@@ -1,4 +1,4 @@
-"""What a new cluster costs the API server: counted, so that it does not grow unnoticed."""
+"""Counts the API requests for a new cluster, so that they do not grow unnoticed."""
 
 from __future__ import annotations
 

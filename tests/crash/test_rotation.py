@@ -1,4 +1,4 @@
-"""A rotation that is interrupted at any call or statement ends well, and locks nobody out on the way.
+"""A rotation that is interrupted at any call or statement ends well, and locks no client out on the way.
 
 Real here: the operator, localkube's API server, and PostgreSQL, on which a client logs in all the time with what the
 Secret holds.

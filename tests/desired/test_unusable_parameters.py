@@ -85,7 +85,7 @@ def test_a_running_cluster_keeps_its_value_and_takes_over_the_rest(parameters: d
     )
     [fault] = make_cluster(members, spec=wanted, was=was).context.held_parameters
     assert fault.path == PATH + next(iter(parameters))
-    assert fault.cure.startswith("the cluster keeps its present value")
+    assert fault.cure.startswith("the cluster keeps its current value")
 
 
 def test_what_is_in_the_pods_is_held_back_while_patroni_does_not_answer() -> None:

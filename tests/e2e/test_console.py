@@ -64,9 +64,7 @@ def test_what_was_promised_is_what_happens(visitor: Visitor, two: Cluster) -> No
     page.wait_for_url("**/history")
     eventually(lambda: not before & {pod["metadata"]["uid"] for pod in two.pods().values()}, "both pods are new")
     # The page that is open shows the end without anybody's doing.
-    expect(page.get_by_text("the steps that clients notice were those foretold").first).to_be_visible(
-        timeout=MILLISECONDS
-    )
+    expect(page.get_by_text("the impact on clients matched the forecast").first).to_be_visible(timeout=MILLISECONDS)
     assert deviations(two.history()[-1]) == ((), ())
     assert heard == [], "the policy refused something, or a script failed"
 
@@ -83,7 +81,7 @@ def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor,
     assert page.evaluate("window.sameDocument"), "the page was not loaded anew"
     eventually(two.well, "both members are well again")
     page.get_by_role("link", name="History", exact=True).click()
-    entry = page.locator("summary", has_text=f"failover that nobody asked for: {heir} took over").first
+    entry = page.locator("summary", has_text=f"automatic failover: {heir} took over").first
     expect(entry).to_contain_text("another member took over", timeout=MILLISECONDS)
     expect(entry).to_contain_text("pause not measured")
 
@@ -99,7 +97,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
     expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
     shared.api.merge(node, {"spec": {"unschedulable": True}})
     try:
-        reason = page.locator("summary", has_text=f"{left} leads and its node {name} is cordoned")
+        reason = page.locator("summary", has_text=f"{left} is the leader and its node {name} is cordoned")
         expect(reason.first).to_contain_text("switchover", timeout=MILLISECONDS)
         eventually(lambda: two.primary() not in ("", left), "another one leads")
     finally:

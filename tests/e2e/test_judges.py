@@ -57,7 +57,7 @@ def test_kubectl_shows_it(judged: Cluster, kubectl: Kubectl) -> None:
     assert re.match(rf"{NAME} +acid +18 +2 +1Gi +10m +100Mi +\S+ +Running", line)
     assert NAME in kubectl("get", "all"), "the category"
     described = kubectl("describe", "postgresql", NAME)
-    for said in ("Postgres Cluster Status:  Running", "takes writes", "AsWanted", "Events:", "create StatefulSet"):
+    for said in ("Postgres Cluster Status:  Running", "accepts writes", "AsWanted", "Events:", "create StatefulSet"):
         assert said in described
 
 

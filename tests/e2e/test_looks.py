@@ -1,4 +1,4 @@
-"""A look into the past: it is read, what was lost comes back from it, and it goes by itself with its volume."""
+"""A look into the past: it is read, what was lost comes back from it, and temporary clone, deleted when it expires with its volume."""
 
 from __future__ import annotations
 
@@ -152,7 +152,9 @@ def goes_by_itself(archived: Platform, living: Cluster, look: Cluster) -> None:
     eventually(lambda: archived.api.find(look.path) is None, "the look is gone")
     claims = archived.api.get(f"{archived.core}/persistentvolumeclaims")["items"]
     assert [claim["metadata"]["name"] for claim in claims] == [f"pgdata-{living.name}-0"]
-    eventually(lambda: "were not made for a look" in living.condition("Progressing")["message"], "it is said")
+    eventually(
+        lambda: "were not created for a temporary clone" in living.condition("Progressing")["message"], "it is said"
+    )
     assert living.ask("SELECT count(*) FROM customer") == 5000
 
 
@@ -181,11 +183,11 @@ def test_a_cluster_returns_to_a_moment_in_place_and_back(archived: Platform) -> 
         archived.operator.kill()
         archived.operator.start()
         archived.free_lease()
-        assert "--back returns to the former data" in turning.result()
+        assert "--back rolls back to the previous data" in turning.result()
     assert cluster.ask("SELECT count(*) FROM kept") == 100
     assert cluster.ask("SELECT current_user", user="later") == "later"
-    assert "keeps former data" in pgherd(archived, *restore, "--in-place", "--at", at).stderr
-    assert "the former data serve again" in done(archived, *restore, "--back")
+    assert "keeps previous data" in pgherd(archived, *restore, "--in-place", "--at", at).stderr
+    assert "rolled back to the previous data" in done(archived, *restore, "--back")
     assert cluster.ask("SELECT count(*) FROM kept") == 0
     done(archived, *restore, "--confirm")
     cluster.wait_settled(members=2)
@@ -217,7 +219,7 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
     assert mended.ask("SELECT count(*) FROM kept") == 100
 
     restored = done(archived, "restore", cluster.name, "--in-place", "--yes", "--at", moment.isoformat())
-    assert "--back returns to the former data" in restored
+    assert "--back rolls back to the previous data" in restored
     assert cluster.ask("SELECT count(*), to_regclass('later') IS NULL FROM kept") == 100
     done(archived, "restore", cluster.name, "--confirm", "--yes")
     # No server runs that Patroni could pause, so the change of the data is seen.

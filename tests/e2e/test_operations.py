@@ -42,7 +42,7 @@ def test_a_failover_ends_the_time_without_a_leader(shared: Platform, two: Cluste
             shared.kill_pod(lost)
             eventually(lambda: "pgherd failover" in two.condition("Ready").get("message", ""), "the way out is named")
             failed_over = ask(two, "Failover", "failover", to=heir)
-            assert failed_over["message"] == f"{heir} leads"
+            assert failed_over["message"] == f"{heir} is the leader"
             writer.progress()
         assert ask(two, "Resume", "resume")["phase"] == "Succeeded"
         eventually(two.well, f"{lost} is back and follows {heir}")

@@ -46,7 +46,9 @@ def test_writes_move_to_a_standby_and_back(shared: Platform, new_cluster: Callab
         writer.progress()
         standby.change(standby=None)
         eventually(
-            lambda: "takes writes, and both would go on apart" in standby.condition("Progressing").get("message", ""),
+            lambda: (
+                "accepts writes, so the clusters would diverge" in standby.condition("Progressing").get("message", "")
+            ),
             "the promotion is held back",
         )
         assert standby.ask(IN_RECOVERY) is True

@@ -1,4 +1,4 @@
-"""Every field and option that changes an object, changed in a living cluster and taken back: each forecast ends.
+"""Every field and option that changes an object, changed in a running cluster and taken back: each forecast ends.
 
 Whether it says the right thing stands in ``test_forecast.py``, and in ``tests/e2e``, where the operator then does it.
 """
@@ -24,9 +24,9 @@ from plan.worlds import NOW, make_cluster
 
 HELD_BACK = {
     "volume": "Kubernetes cannot shrink a volume",
-    "standby_host": "does not say whether it follows this cluster",
-    "standby+min_instances": "does not say whether it follows this cluster",
-    "standby+gs+irsa": "a standby of a host that follows it, and not of an archive",
+    "standby_host": "replicates from this cluster",
+    "standby+min_instances": "replicates from this cluster",
+    "standby+gs+irsa": "a standby of a host that replicates from it, not of an archive",
     "users": "its password is not known",  # two roles have one Secret
 }
 """Variations that are not carried out as a whole, and why."""

@@ -1,4 +1,4 @@
-"""How long steps take, and for how much of that nobody can write."""
+"""How long steps take, and how long they pause writes."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ def test_a_cluster_that_is_as_wanted_has_nothing_ahead() -> None:
     assert steps([LEADER, REPLICA]) == []
 
 
-def test_a_changed_memory_limit_makes_every_pod_anew_the_leader_last() -> None:
+def test_a_changed_memory_limit_recreates_every_pod_the_leader_last() -> None:
     assert steps([LEADER, REPLICA, REPLICA], spec=LARGE, was=SMALL) == [
         "1 apply StatefulSet/acid-demo",
         f"2 recreate Pod/{ONE}",
@@ -52,7 +52,7 @@ def test_a_changed_memory_limit_makes_every_pod_anew_the_leader_last() -> None:
     ]
 
 
-def test_a_single_member_has_nobody_to_hand_over_to() -> None:
+def test_a_single_member_has_no_switchover_candidate() -> None:
     assert steps([LEADER], spec=LARGE, was=SMALL) == ["1 apply StatefulSet/acid-demo", f"2 recreate Pod/{ZERO}"]
 
 
@@ -133,7 +133,7 @@ CORDONED = {"node-a": "cordoned"}
 
 
 def template(spec: dict[str, Any]) -> str:
-    """What a pod bears that was made for this spec."""
+    """The template digest of a pod for this spec."""
     return template_of(make_cluster([LEADER], spec=spec).statefulset)
 
 
@@ -189,14 +189,14 @@ def test_what_waits_for_a_window_begins_when_it_opens() -> None:
     ],
 )
 def test_a_step_says_which_member_it_waits_for(replica: One, reason: str) -> None:
-    """Of the two others, one is as wanted and holds up the pod that is outdated."""
+    """One of the two others is up to date and holds up the pod that is outdated."""
     current = replica.but(template=template(LARGE))
     ahead = ahead_of(make_cluster([LEADER, current, REPLICA], spec=LARGE, was=SMALL))
     [recreated] = [item for item in ahead.steps if item.step.describe() == f"recreate Pod/{TWO}"]
     assert recreated.waits_for == (reason,)
 
 
-def test_a_member_that_a_person_has_to_cure_stays_and_holds_back() -> None:
+def test_a_member_that_needs_manual_repair_stays_and_holds_back() -> None:
     sick = REPLICA.but(tags={"waits_for_copy": "its history is another one"}, template=template(LARGE))
     ahead = ahead_of(make_cluster([LEADER, sick], spec=LARGE, was=SMALL))
     assert [str(blocked) for blocked in ahead.blocked] == [
@@ -206,7 +206,7 @@ def test_a_member_that_a_person_has_to_cure_stays_and_holds_back() -> None:
     assert ahead.unforeseen == ()
 
 
-def test_what_nobody_has_approved_is_held_back() -> None:
+def test_an_unapproved_operation_is_held_back() -> None:
     ahead = ahead_of(make_cluster([LEADER, REPLICA], extra=[operation("Restart", approved=False)]))
     [blocked] = ahead.blocked
     assert blocked.because == "waits for approval: set spec.approved to true"
@@ -251,7 +251,7 @@ def kinds(base: type[Step] = Step) -> Iterator[type[Step]]:
 
 @pytest.mark.parametrize("kind", sorted(set(kinds()), key=lambda kind: kind.__name__))
 def test_every_kind_of_step_has_its_effect(kind: type[Step]) -> None:
-    """What is in the fields does not matter here: an effect that stumbles over it exists."""
+    """Field values do not matter here: an effect that fails on them exists."""
     cluster = make_cluster([LEADER, REPLICA])
     observed = replace(cluster.observed, catalogs=Catalogs(180000))
     world = World(observed, cluster.postgresql, cluster.config, NOW)
@@ -262,7 +262,7 @@ def test_every_kind_of_step_has_its_effect(kind: type[Step]) -> None:
     try:
         take_effect(world, step)
     except NotImplementedError:
-        pytest.fail(f"a forecast knows nothing of {kind.__name__}; cure: give it an effect in pgherd/forecast")
+        pytest.fail(f"a forecast knows nothing of {kind.__name__}; to fix: give it an effect in pgherd/forecast")
     except (AttributeError, KeyError, TypeError):
         return
 

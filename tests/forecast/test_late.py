@@ -27,7 +27,7 @@ from pgherd.plan.steps import Impact, Step
 GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
 PASSES = 400
 BETWEEN = st.lists(st.lists(st.sampled_from(HAPPENINGS), max_size=8), max_size=12)
-"""What happens between the first passes, in this order."""
+"""The transitions between the first passes, in this order."""
 
 
 def noticed(steps: list[Step]) -> list[str]:

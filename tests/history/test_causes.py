@@ -59,7 +59,7 @@ def test_a_new_cluster_was_created_and_one_that_was_there_was_not() -> None:
     assert causes_of(Ledger(), running, NOTHING, News()) == ()
 
 
-def test_the_last_writer_is_nobody_who_wrote_a_status() -> None:
+def test_the_last_writer_ignores_status_writes() -> None:
     fields = [
         {"manager": "kubectl-edit", "time": "2026-12-17T12:00:00Z"},
         {"manager": "argocd", "time": "2026-12-17T11:00:00Z"},

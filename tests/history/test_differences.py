@@ -37,7 +37,7 @@ def test_passwords_elsewhere_are_not_shown_either() -> None:
 
 
 def test_values_of_variables_are_not_shown_whatever_they_are_called() -> None:
-    """The key of a storage account stands in a CronJob in clear text, as with the reference."""
+    """The key of a storage account stands in a CronJob in clear text, as with the Zalando operator."""
 
     def pod(*containers: dict[str, object]) -> dict[str, object]:
         return {"spec": {"containers": list(containers)}}

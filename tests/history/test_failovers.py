@@ -24,7 +24,7 @@ def notes(ledger: Ledger) -> list[str]:
     return [cause.note for entry in ledger.entries for cause in entry.causes if cause.origin is Origin.FAILOVER]
 
 
-def test_a_change_of_the_leader_that_nobody_asked_for_is_told_once() -> None:
+def test_an_automatic_failover_is_told_once() -> None:
     ledger = note_failovers(Ledger(), read_changes(NO_CHANGE), NOW)
     changes = read_changes(patronis((1, NOW)))
     ledger = note_failovers(ledger, changes, NOW + timedelta(seconds=9))
@@ -33,13 +33,13 @@ def test_a_change_of_the_leader_that_nobody_asked_for_is_told_once() -> None:
 
 
 def test_a_failover_is_never_said_to_have_gone_unnoticed() -> None:
-    """Nobody measured for how long writes were not taken."""
+    """The write pause was not measured."""
     alone = note_failovers(Ledger(timeline=1), read_changes(patronis((1, NOW))), NOW).entries[0]
     during = structs.replace(alone, forecast=(), steps=(RecordedStep("grow", "", "Grow", NOW, ended=True),))
     assert (summary(alone), summary(during)) == ("another member took over", "another member took over, 1 quiet step")
-    unmeasured = "for how long nobody could write was not measured"
+    unmeasured = "the write pause was not measured"
     assert list(outcome(alone)) == [unmeasured]
-    assert list(outcome(during)) == [unmeasured, "not foretold: another member took over"]
+    assert list(outcome(during)) == [unmeasured, "not in the forecast: another member took over"]
 
 
 def test_the_first_look_tells_nothing_of_the_past() -> None:
@@ -57,7 +57,7 @@ def test_a_switchover_of_ours_explains_its_timeline_and_no_later_one() -> None:
 
 
 def test_a_failover_soon_after_a_switchover_is_told() -> None:
-    """Whether both timelines are new or the switchover's is known already."""
+    """This holds whether both timelines are new or the switchover's is known already."""
     step = RecordedStep("switch over", "", "Switchover", NOW, impact=Impact.SWITCHOVER, ended=True, seconds=4)
     entry = Entry(number=1, began=NOW, steps=(step,), ended=NOW + timedelta(seconds=9))
     changes = read_changes(patronis((1, NOW + timedelta(seconds=3)), (2, NOW + timedelta(seconds=30))))
@@ -107,6 +107,6 @@ def test_a_primary_that_comes_back_is_not_called_another_member() -> None:
     [entry] = ledger.entries
     assert (summary(entry), reason(entry)) == (
         "the primary started again",
-        "demo-1 had stopped, and leads again (timeline 3)",
+        "demo-1 stopped and became the leader again (timeline 3)",
     )
     assert list(reasons(entry)) == [reason(entry)]

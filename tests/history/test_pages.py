@@ -38,7 +38,7 @@ def test_nothing_is_lost_but_what_is_too_old(count: int, limit: int) -> None:
     assert min(count, limit) <= len(kept) <= max(limit, PAGE) + 2 * PAGE
 
 
-def test_a_record_that_somebody_broke_begins_anew() -> None:
+def test_a_corrupt_history_starts_empty() -> None:
     assert load({"recent": "{"}) == load({"recent": '{"number": "x"}'}) == load({}) == Ledger()
 
 

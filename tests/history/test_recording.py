@@ -1,4 +1,4 @@
-"""What the record says after each pass; written out, because the record is what people read."""
+"""The content of the history after each pass."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
 
 START = datetime(2026, 12, 17, 12, tzinfo=UTC)
-EDIT = (Cause(Origin.MANIFEST, note="somebody wrote something"),)
+EDIT = (Cause(Origin.MANIFEST, note="the spec was edited"),)
 ONE = RecreatePod(reason="new template", namespace="default", name="demo-1", uid="one")
 ZERO = RecreatePod(reason="new template", namespace="default", name="demo-0", uid="zero")
 OVER = Switchover(reason="demo-0 has to go", leader="demo-0", candidate="demo-1", address="")
@@ -87,7 +87,7 @@ def test_a_restart_that_patroni_reports_late_belongs_to_its_change() -> None:
     """The cluster was at rest for a moment, because no member had a pending restart yet."""
     ledger = foretell(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()])
     ledger = rest(ledger, (), at(2))
-    assert "foretold, but not done so far: restart PostgreSQL in demo-0" in outcome(ledger.entries[-1])
+    assert "forecast, but not done yet: restart PostgreSQL in demo-0" in outcome(ledger.entries[-1])
     ledger = rest(begin(ledger, plan(restart("demo-0")), (), at(5)), (), at(9))
     (entry,) = ledger.entries
     assert [step.what for step in entry.steps] == [PATCH.describe(), restart("demo-0").describe()]
@@ -128,7 +128,7 @@ def test_the_next_forecast_takes_the_median_of_what_was_measured() -> None:
     assert measured(ledger.entries) == {"RecreatePod": 30}
 
 
-def test_a_member_that_is_made_anew_is_not_said_to_have_taken_until_the_next_change() -> None:
+def test_a_member_that_is_recreated_is_not_said_to_have_taken_until_the_next_change() -> None:
     """Nothing is left to do from the moment its pod was deleted; that it is well again shows half a minute later."""
     stored = begin(Ledger(), plan(ONE), EDIT, at(0))
     assert rested(stored, START + timedelta(seconds=1), at(30)) == stored

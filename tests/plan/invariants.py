@@ -1,4 +1,4 @@
-"""What no step may do, whatever the cluster looks like. Each is asserted of the world in which the step begins.
+"""Invariants for every step in every cluster, checked against the state in which the step starts.
 
 * a healthy copy is given up only while all others that the cluster has are healthy, and it never is the leader of more
   than one;
@@ -32,12 +32,12 @@ from pgherd.plan.steps import (
 
 
 def ends_all_members(step: Step) -> bool:
-    """Whether no pod is left after this step."""
+    """True if no pod is left after this step."""
     return isinstance(step, Apply) and step.manifest["kind"] == "StatefulSet" and not step.manifest["spec"]["replicas"]
 
 
 def assert_plan_allowed(world: World, plan: Plan, *, deleting: bool) -> None:
-    """Of all steps together."""
+    """Check the plan as a whole."""
     statefulset = world.observed.statefulset
     for step in plan.steps:
         if isinstance(step, Apply) and step.manifest["kind"] == "StatefulSet" and statefulset is not None:
@@ -48,7 +48,7 @@ def assert_plan_allowed(world: World, plan: Plan, *, deleting: bool) -> None:
 
 
 def assert_allowed(world: World, seen: Observed, step: Step, *, deleting: bool) -> None:
-    """Of one step. ``seen`` is what the operator knew of the world."""
+    """Check one step. ``seen`` is what the operator knew of the world."""
     observed, answers = world.observed, not isinstance(seen.patroni, Unknown)
     match step:
         case CreateSecret():

@@ -33,7 +33,7 @@ from pgherd.plan.status import StatusFacts, derive_status
 from plan.invariants import assert_allowed, assert_plan_allowed, ends_all_members
 from plan.worlds import KEY, NOW, make_cluster
 
-NOBODY_HAS_IT = "nobody.invalid/has-it:1"
+NOBODY_HAS_IT = "registry.invalid/missing:1"
 """An image with which no pod starts."""
 BETWEEN_PASSES = timedelta(seconds=5)
 TROUBLES = ("nothing", "edit", "remove", "flag", "silence", "sick", "crash", "orphan", "lag")
@@ -41,7 +41,7 @@ TROUBLES = ("nothing", "edit", "remove", "flag", "silence", "sick", "crash", "or
 
 @dataclass
 class Life:
-    """``answers``: Patroni and the database can be asked. ``asleep``: nobody has led since the cluster slept."""
+    """``answers``: Patroni and the database can be asked. ``asleep``: there has been no leader since hibernation."""
 
     world: World
     spec: dict[str, Any]
@@ -50,7 +50,7 @@ class Life:
 
     @classmethod
     def begin(cls, options: Mapping[str, Any] | None = None, **spec: Any) -> Life:
-        """A resource of which nobody has taken notice yet."""
+        """A resource that has not been reconciled yet."""
         wanted = {"numberOfInstances": 2, **spec}
         observed = make_cluster([], spec=wanted, without="everything").observed
         resource = parse_postgresql(manifest(**wanted))
@@ -89,7 +89,7 @@ class Life:
         return cast(dict[str, Any], msgspec.json.decode(self.resource.status))
 
     def look(self) -> Observed:
-        """What can be seen of the world now."""
+        """Return the current observation."""
         observed = self.world.observed
         leader, runs = observed.leader, any(instance.running for instance in observed.instances)
         if not self.wanted:
@@ -130,7 +130,7 @@ class Life:
     # --- what happens without both
 
     def happen(self, happening: Callable[[World], None]) -> bool:
-        """Whether anything happened. A pod whose image nobody has does not start, and no leader is removed."""
+        """True if anything happened. A pod with a missing image does not start, and no leader is removed."""
         before = self.world.observed
         happening(self.world)
         if happening is pods_start:
@@ -160,7 +160,7 @@ class Life:
         raise AssertionError(f"no end in sight: {[step.describe() for step in plan.steps]} {plan.blocked} {self}")
 
     def trouble(self, rng: Random) -> None:
-        """Something that nobody asked for."""
+        """Inject a failure."""
         world, instances = self.world, self.world.observed.instances
         name = rng.choice([instance.name for instance in instances]) if instances else ""
         match rng.choice(TROUBLES):
@@ -177,7 +177,7 @@ class Life:
             case "flag":
                 self._change(name, lambda instance: replace(instance, flagged=True))
             case "sick":
-                self._change(name, _sick)
+                self._change(name, _unhealthy)
             case "lag":
                 self._change(name, _lagging)
             case "crash":
@@ -201,7 +201,7 @@ class Life:
         self.world.change_instances(lambda instance: change(instance) if instance.name == name else instance)
 
     def _edit(self, rng: Random) -> None:
-        """Somebody takes over a field of ours."""
+        """Another manager takes over a field of ours."""
         ours = [
             (kind, view)
             for kind, views in self.world.observed.children.items()
@@ -231,7 +231,7 @@ def _stopped(instance: Instance) -> Instance:
     return replace(instance, running=False, ready=False, member=None, status=None)
 
 
-def _sick(instance: Instance) -> Instance:
+def _unhealthy(instance: Instance) -> Instance:
     return replace(instance, member=replace(instance.member, state="starting")) if instance.member else instance
 
 

@@ -1,4 +1,4 @@
-"""Annotations of the template reach living pods; what others wrote stays."""
+"""Annotations of the template reach running pods; what others wrote stays."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_removed_keys_go_before_the_statefulset_forgets_them() -> None:
     made = plan([LEADER.but(annotations={"a": "1", **THEIRS}), REPLICA], **around)
     assert lines(made) == [
         "set annotations a on Pod/acid-demo-0 (the annotations of the pod template changed)",
-        "apply StatefulSet/acid-demo (what is wanted changed)",
+        "apply StatefulSet/acid-demo (the desired state changed)",
     ]
     assert patches(LEADER.but(annotations={"a": "1", **THEIRS}), REPLICA, **around) == {"acid-demo-0": {"a": None}}
 
@@ -66,7 +66,7 @@ def test_a_digest_is_never_changed() -> None:
 
 
 def test_what_patroni_and_the_operator_keep_there_is_not_given_by_people() -> None:
-    """A pod that is made with the flag would be made anew for ever; a status written over cuts replicas off."""
+    """A pod that is made with the flag would be recreated forever; a status written over cuts replicas off."""
     made = plan([LEADER.but(annotations=THEIRS)], spec={"podAnnotations": {**HOSTILE, "a": "1"}}, was={})
     [written] = [step for step in made.steps if isinstance(step, Apply)]
     template = written.manifest["spec"]["template"]["metadata"]["annotations"]

@@ -34,10 +34,10 @@ def told(*members: One, patroni: str = SILENT, **around: Any) -> list[str]:
 def test_what_to_do_is_said_after_three_minutes() -> None:
     assert told(MUTE) == [
         "the first start is held back: Patroni in acid-demo-0 runs, does not answer, and has written no object in "
-        "Kubernetes. Most often its ServiceAccount postgres-pod lacks rights: the role that RoleBinding postgres-pod "
-        "names must exist and allow what Patroni needs (pgherd's chart and plain manifests have it). pgherd logs shows "
-        "what is refused, kubectl auth can-i --list -n pg-demo --as=system:serviceaccount:pg-demo:postgres-pod the "
-        "rights"
+        "Kubernetes. Most often its ServiceAccount postgres-pod lacks permissions: the role in RoleBinding "
+        "postgres-pod must exist and allow what Patroni needs (pgherd's chart and plain manifests have it). "
+        "pgherd logs shows the refused requests. "
+        "Check with: kubectl auth can-i --list -n pg-demo --as=system:serviceaccount:pg-demo:postgres-pod"
     ]
 
 
@@ -81,7 +81,7 @@ def test_it_is_a_condition_that_does_not_change_by_itself() -> None:
     assert failure_reason(former["PostgresClusterStatus"]) == "Create"
     (progressing,) = [one for one in former["conditions"] if one["type"] == "Progressing"]
     assert (progressing["status"], progressing["reason"]) == ("True", "Blocked")
-    assert "ServiceAccount postgres-pod lacks rights" in progressing["message"]
+    assert "ServiceAccount postgres-pod lacks permissions" in progressing["message"]
 
 
 FAILED = ContainerState(waiting=Waiting(reason="CrashLoopBackOff"))

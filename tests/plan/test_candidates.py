@@ -1,4 +1,4 @@
-"""Who may take over, and why the others may not."""
+"""Switchover candidates, and the objections to other members."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ def test_grow() -> None:
 def test_never_shrink() -> None:
     assert claims("4Gi", "5Gi") == [
         "shrink PersistentVolumeClaim/pgdata-acid-demo-0 from 5Gi to 4Gi is held back: "
-        "Kubernetes cannot shrink a volume. Cure: pgherd move acid-demo copies the data to new ones; "
+        "Kubernetes cannot shrink a volume. To fix: pgherd move acid-demo copies the data to new ones; "
         "or set spec.volume.size back"
     ]
 
@@ -47,12 +47,12 @@ def failed(size: str, *, request: str = "9Ti", **around: Any) -> list[str]:
 
 
 def test_a_request_that_was_too_large_is_lowered() -> None:
-    lowered = "lower the request, which the volume has not grown to, from 9Ti to 20Gi on "
+    lowered = "lower the unfulfilled request from 9Ti to 20Gi on "
     assert failed("20Gi") == [f"{lowered}PersistentVolumeClaim/pgdata-acid-demo-0 (spec.volume.size is 20Gi)"]
     assert failed("20Gi", maxSize="10Ti") == failed("20Gi"), "the volumes of the others do not follow it"
     for size in ("10Gi", "5Gi"):
         assert failed(size)[0].endswith(
-            "Kubernetes accepts only more than the present size (10Gi). Cure: set spec.volume.size to 11Gi"
+            "the request must exceed the current capacity (10Gi). To fix: set spec.volume.size to 11Gi"
         )
 
 
@@ -89,7 +89,7 @@ def test_the_volumes_of_all_members_grow_when_one_fills() -> None:
 def test_a_new_members_volume_grows_to_that_of_the_others() -> None:
     assert growing("10Gi", "13Gi", "10Gi", used=5) == [
         "10Gi to 13Gi on PersistentVolumeClaim/pgdata-acid-demo-1 "
-        "(the volumes of all members have one size, and grew to it)"
+        "(the volumes of the other members have grown to this size)"
     ]
 
 

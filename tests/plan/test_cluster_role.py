@@ -30,9 +30,9 @@ def planned(members: list[One], source: SourceServer | Unknown, **around: Any) -
 @pytest.mark.parametrize(
     ("source", "told"),
     [
-        (PRIMARY, "acid-source takes writes, and both would go on apart"),
+        (PRIMARY, "acid-source accepts writes, so the clusters would diverge"),
         (replace(FOLLOWER, ahead=24), "24 bytes of WAL have not arrived from acid-source"),
-        (Unknown("no route"), "acid-source still sends WAL, and does not say whether it takes writes (no route)"),
+        (Unknown("no route"), "acid-source still sends WAL and may still accept writes (no route)"),
     ],
 )
 def test_a_standby_whose_source_goes_on_stays_one(source: SourceServer | Unknown, told: str) -> None:
@@ -44,13 +44,13 @@ def test_a_standby_whose_source_goes_on_stays_one(source: SourceServer | Unknown
 def test_a_standby_is_promoted_when_its_source_is_out_of_the_way(source: SourceServer | Unknown) -> None:
     silent = STANDBY_LEADER.but(state="running")
     assert planned([silent], source, spec={}, was=STANDBY, dynamic=FOLLOWS) == [
-        "promote the standby cluster (spec.standby has left the manifest)",
+        "promote the standby cluster (spec.standby was removed from the manifest)",
         "wait (the role of the cluster changes)",
     ]
 
 
 def test_a_standby_that_does_not_answer_in_time_is_not_promoted() -> None:
-    """It may still get WAL from a source that nobody else can ask."""
+    """It may still get WAL from a source that the operator cannot reach."""
     cluster = make_cluster([STANDBY_LEADER], spec={}, was=STANDBY, dynamic=FOLLOWS)
     (leader,) = cluster.observed.instances
     observed = replace(cluster.observed, source=Unknown("no route"), instances=(replace(leader, status=None),))
@@ -59,26 +59,26 @@ def test_a_standby_that_does_not_answer_in_time_is_not_promoted() -> None:
 
 
 def test_what_a_person_made_a_standby_stays_one() -> None:
-    """By hand, or by variables: no manifest had the section."""
+    """It was set by hand or by variables: no manifest had the section."""
     assert planned([STANDBY_LEADER], FOLLOWER, dynamic=FOLLOWS) == []
 
 
 @pytest.mark.parametrize(
     ("source", "told"),
     [
-        (NOT_ASKED, "acid-source does not say whether it follows this cluster"),
-        (PRIMARY, "acid-source takes writes itself, so what was written here since they parted would be lost"),
+        (NOT_ASKED, "cannot verify that acid-source replicates from this cluster"),
+        (PRIMARY, "acid-source also accepts writes, so this cluster's writes since they diverged would be lost"),
         (replace(FOLLOWER, same_data=False), "acid-source has the data of another cluster"),
         (replace(FOLLOWER, ahead=-(1 << 30)), "acid-source is 1073741824 bytes of WAL behind"),
     ],
 )
-def test_a_primary_keeps_its_writes_while_nobody_has_them_all(source: SourceServer | Unknown, told: str) -> None:
+def test_a_primary_keeps_its_writes_while_the_source_lacks_some(source: SourceServer | Unknown, told: str) -> None:
     (held,) = planned([LEADER, REPLICA], source, spec=STANDBY, was={})
     assert held.startswith(f"following acid-source is held back: {told}")
 
 
 def test_a_primary_follows_who_follows_it() -> None:
-    """No pod is made anew for it: where the source is reaches Patroni."""
+    """No pod is recreated for it: where the source is reaches Patroni."""
     cluster = make_cluster([LEADER, REPLICA], spec=STANDBY, was={})
     plan = plan_cluster(replace(cluster, observed=replace(cluster.observed, source=FOLLOWER)))
     assert effects(plan) == ["apply StatefulSet/acid-demo", "become a standby of acid-source"]

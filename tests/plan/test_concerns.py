@@ -1,4 +1,4 @@
-"""What a concern that fails keeps from being done, written out: everything else goes on."""
+"""A failed concern skips only the concerns that need it."""
 
 from __future__ import annotations
 

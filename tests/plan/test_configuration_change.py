@@ -1,4 +1,4 @@
-"""What a change of each kind of option means for a cluster, written by hand."""
+"""The effect of each kind of configuration change on a cluster."""
 
 from __future__ import annotations
 

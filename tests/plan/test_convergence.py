@@ -110,7 +110,7 @@ def test_a_clean_life(parallel: bool) -> None:
     assert_as_wanted(life)
 
 
-def test_a_broken_template_costs_one_replica_and_its_correction_mends_it() -> None:
+def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> None:
     life = Life.begin(volume={"size": "9Gi"}, numberOfInstances=3)
     life.settle()
     life.change(dockerImage=NOBODY_HAS_IT)

@@ -1,4 +1,4 @@
-"""Wanted databases, and what they ask of the catalogues."""
+"""Desired databases, and what they ask of the catalogs."""
 
 from __future__ import annotations
 
@@ -46,10 +46,10 @@ def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
 
 
 def test_an_unknown_owner_leaves_its_database_out() -> None:
-    ctx = context({"databases": {"foo": "nobody"}})
+    ctx = context({"databases": {"foo": "ghost"}})
     found = wanted_databases(ctx, wanted_roles(ctx))
     assert found.databases == ()
-    assert "add nobody to spec.users" in str(found.faults[0])
+    assert "add ghost to spec.users" in str(found.faults[0])
 
 
 def test_missing_database_is_created() -> None:

@@ -47,7 +47,7 @@ def steps(
 
 
 STANDBY = pod("acid-a-1", RUNS)
-FREED = ["give up the leader lock of acid-a-0 on ConfigMap/acid-a-leader"]
+FREED = ["release the leader lock of acid-a-0 on ConfigMap/acid-a-leader"]
 
 
 def test_certain_deaths() -> None:
@@ -60,9 +60,9 @@ def test_certain_deaths() -> None:
     ("pods", "more"),
     [
         ((pod("acid-a-0", RUNS), STANDBY), {}),
-        ((STANDBY,), {}),  # its pod is gone: somebody may have deleted it by force, and it may still run
+        ((STANDBY,), {}),  # its pod is gone: a user may have deleted it by force, and it may still run
         ((pod("acid-a-0", RUNS, ENDED), STANDBY), {"renewed": AFTER}),  # it leads again
-        ((pod("acid-a-0", ENDED), pod("acid-a-1", ENDED)), {}),  # nobody could take over
+        ((pod("acid-a-0", ENDED), pod("acid-a-1", ENDED)), {}),  # no member could take over
         ((pod("acid-a-0", ENDED), STANDBY), {"standbys": ""}),  # rows could be lost
         ((pod("acid-a-0", ENDED), STANDBY), {"standbys": "", "fast": True, "synchronous_mode": True}),
         ((pod("acid-a-0", ENDED), STANDBY), {"pause": True}),

@@ -1,4 +1,4 @@
-"""Tear-down: the next group that is still there, and nothing of anybody else."""
+"""Tear-down: the next group that is still there, and no foreign object."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ STATE = [
     {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"acid-demo-{suffix}"}}
     for suffix in ("config", "leader")
 ]
-WAY_OUT = "wait ({} objects are on their way out)"
+WAY_OUT = "wait ({} objects are being deleted)"
 
 
 def world(*members: Any, without: Sequence[str] = (), extra: Any = (), **metadata: Any) -> Observed:
@@ -122,8 +122,8 @@ def test_the_leader_goes_when_the_others_are_gone() -> None:
     assert deletion(world(LEADER, **PODS_NEXT)) == ["delete Pod/acid-demo-0", WAY_OUT.format(1)]
 
 
-def test_a_pod_that_hangs_is_not_awaited_for_ever() -> None:
-    """Its node is dead, and nobody confirms that it ended. It should have been gone at 11:59."""
+def test_a_pod_that_hangs_is_not_awaited_forever() -> None:
+    """Its node is dead, and no kubelet confirms that it ended. It should have been gone at 11:59."""
     seen = world(LEADER, TERMINATING, **PODS_NEXT)
     later = plan_tear_down(seen, configuration(), NOW + timedelta(seconds=1)).plan
     assert effects(later) == ["delete Pod/acid-demo-0"]
@@ -216,7 +216,7 @@ def test_protection_met() -> None:
     assert deletion(world(**met), **PROTECTED) == ["delete StatefulSet/acid-demo", WAY_OUT.format(1)]
 
 
-def test_somebody_elses_finalizer_is_awaited() -> None:
+def test_a_foreign_finalizer_is_awaited() -> None:
     """Foreground deletion, or another controller: nothing is made and nothing is removed until the resource is gone."""
     going = deleted() | {"finalizers": ["foregroundDeletion"]}
     seen = world(**going)
@@ -251,12 +251,12 @@ def test_what_goes_and_what_stays_is_known_before() -> None:
     everything = deletion_outlook(seen, configuration(), NOW)
     assert everything.goes[:3] == ("StatefulSet/acid-demo", "Pod/acid-demo-0", "Pod/acid-demo-1")
     assert everything.stays == {}
-    assert everything.data == "The data on 3 volumes are lost."
+    assert everything.data == "The data on 3 volumes will be lost."
     keeps = {"enable_persistent_volume_claim_deletion": False, "delete_annotation_name_key": "confirm"}
     careful = deletion_outlook(seen, configuration(**keeps), NOW)
     reason = "volumes are kept by the configuration"
     assert careful.stays == {f"PersistentVolumeClaim/pgdata-acid-demo-{ordinal}": reason for ordinal in (0, 1, 4)}
-    assert careful.data == "Its data stay, on 3 volumes."
+    assert careful.data == "Its data is kept on 3 volumes."
     assert careful.blocked is not None
     assert careful.blocked.because == "the resource lacks the annotation confirm: 'acid-demo'"
 
@@ -266,10 +266,10 @@ def test_what_goes_and_what_stays_is_known_before() -> None:
     [
         (
             "True",
-            "any moment since 2026-03-01T10:00:00Z can be restored",
+            "any point in time since 2026-03-01T10:00:00Z can be restored",
             "3 volumes with its data will be deleted. A new cluster can be restored from the archive.",
         ),
-        ("False", "the first base backup is not finished", "The data on 3 volumes are lost."),
+        ("False", "the first base backup is not finished", "The data on 3 volumes will be lost."),
     ],
 )
 def test_the_archive_is_among_what_stays(status: str, message: str, data: str) -> None:
@@ -287,4 +287,4 @@ def test_volumes_that_a_person_may_not_see_are_not_said_to_be_none() -> None:
     children = {kind: views for kind, views in seen.children.items() if kind != "PersistentVolumeClaim"}
     blind = replace(seen, children=children, unread={"PersistentVolumeClaim": "claims may not be listed"})
     told = deletion_outlook(blind, configuration(), NOW).data
-    assert told == "Its data may be lost: its volumes cannot be seen from here (claims may not be listed)."
+    assert told == "Its data may be lost: its volumes cannot be listed (claims may not be listed)."

@@ -1,4 +1,4 @@
-"""What makes members and clients find each other does not change under a cluster of several pods."""
+"""Discovery settings cannot change in a cluster of several pods."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ CHANGE: dict[str, Any] = {"spec": {"postgresql": {"version": "18", "parameters":
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
 def test_nothing_that_depends_on_it_is_touched(options: dict[str, Any], option: str) -> None:
-    """Half of the members would see another cluster than the rest, or services nobody."""
+    """Half of the members would see another cluster than the rest, or Services would select no pod."""
     made = plan([LEADER, REPLICA.but(template=FORMER)], options=options, had={}, **CHANGE)
     assert [line for line in lines(made) if line.startswith("fault: ")] == [
-        f"fault: postgresql pg-demo/acid-demo: configuration.{option}: is not what the pods of this cluster were "
-        "started with, and they would lose each other; set it back; it can be changed while every cluster has one pod, "
-        "or none"
+        f"fault: postgresql pg-demo/acid-demo: configuration.{option}: differs from the value in this "
+        "cluster's running pods, so old and new pods would not find each other; "
+        "revert it; it can only be changed while every cluster has at most one pod"
     ]
     assert [line for line in effects(made) if "Secret/" not in line] == []
 
@@ -49,7 +49,7 @@ def test_the_new_place_is_taken_when_all_pods_are_gone(options: dict[str, Any], 
 
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
-def test_it_is_foretold(options: dict[str, Any], option: str) -> None:
+def test_it_is_forecast(options: dict[str, Any], option: str) -> None:
     resource = manifest(numberOfInstances=2)
     found = consequence(context(resource, {}), context(resource, options))
     assert found.undergoes is Disruption.REFUSED

@@ -31,7 +31,7 @@ REPLICAS = [
     "Service/acid-demo-pooler-repl",
 ]
 POOLER_ROLE = "Secret/pooler.acid-demo.credentials.postgresql.acid.zalan.do"
-GONE = "the manifest does not ask for it any more"
+GONE = "the manifest no longer needs it"
 
 
 def test_poolers_are_made_after_their_credentials() -> None:
@@ -76,7 +76,7 @@ SIDECAR = {"enableConnectionPooler": True, "connectionPooler": {"sidecar": True}
 def test_pgbouncer_comes_beside_postgresql_before_the_service_leads_there() -> None:
     made = plan([LEADER, REPLICA], spec=SIDECAR, was={"enableConnectionPooler": True})
     assert lines(made, "poolers", "obsolete") == [
-        "lead the clients of acid-demo-pooler to other pods is held back: "
+        "switch Service/acid-demo-pooler to the new pods is held back: "
         "PgBouncer does not run in acid-demo-0, acid-demo-1 yet"
     ]
 
@@ -86,7 +86,7 @@ def test_pgbouncer_leaves_the_database_pods_after_the_service_leads_elsewhere() 
     assert lines(made) == [
         f"create PodDisruptionBudget/acid-demo-pooler ({MISSING})",
         f"create Deployment/acid-demo-pooler ({MISSING})",
-        "lead the clients of acid-demo-pooler to other pods is held back: its pods are not ready yet",
+        "switch Service/acid-demo-pooler to the new pods is held back: its pods are not ready yet",
     ]
 
 
@@ -122,7 +122,7 @@ def test_the_backup_job() -> None:
 
 
 def test_a_stranger_s_object_of_the_same_name_stays() -> None:
-    """It has no label of ours, or nobody of us wrote it."""
+    """It has no label of ours, or neither operator wrote it."""
     for labels in ({"cluster-name": "acid-demo"}, {"cluster-name": "acid-demo", "application": "spilo-logical-backup"}):
         theirs = {
             "apiVersion": "batch/v1",
@@ -176,12 +176,10 @@ def test_an_object_goes_after_its_publication() -> None:
     left = [stream("app", "acid-demo-abcde")]
     published = Contents(None, {"fes_shop_app": PublicationFacts(frozenset({("public", "t")}), PUBLISHED)})
     assert seen({}, left, published) == [
-        "drop publication/fes_shop_app in database/shop (spec.streams does not ask for it any more)"
+        "drop publication/fes_shop_app in database/shop (spec.streams no longer needs it)"
     ]
     assert seen({}, left, Unknown("no route")) == []
-    assert seen({}, left, Contents()) == [
-        "delete FabricEventStream/acid-demo-abcde (the manifest does not ask for it any more)"
-    ]
+    assert seen({}, left, Contents()) == ["delete FabricEventStream/acid-demo-abcde (the manifest no longer needs it)"]
 
 
 @pytest.mark.parametrize("spec", [WANTED, {}])

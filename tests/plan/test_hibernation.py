@@ -17,7 +17,7 @@ ASLEEP = {"hibernated": True}
 
 
 def pods(*members: One, **around: Any) -> list[str]:
-    """What is planned for the pods, with the number of members that is written."""
+    """The steps for the pods, with the number of members that is written."""
     made = plan(members, spec=ASLEEP, was={"numberOfInstances": len(members)}, **around)
     numbers = [
         step.manifest["spec"]["replicas"]
@@ -29,29 +29,29 @@ def pods(*members: One, **around: Any) -> list[str]:
 
 
 def test_members_go_from_the_top_and_member_0_leads_before() -> None:
-    assert pods(LEADER, REPLICA, REPLICA) == ["2 members", "wait (one member less)"]
+    assert pods(LEADER, REPLICA, REPLICA) == ["2 members", "wait (removing one member)"]
     assert pods(REPLICA, LEADER) == [
-        "switch over from acid-demo-1 to acid-demo-0 (acid-demo-1 leads and is about to be removed)",
-        "wait (the leadership moves to a member that stays)",
+        "switch over from acid-demo-1 to acid-demo-0 (acid-demo-1 is the leader and is about to be removed)",
+        "wait (switching over to a member that stays)",
     ]
     assert pods(LEADER) == ["0 members"]
 
 
-def test_nobody_falls_asleep_in_doubt_about_who_has_every_row() -> None:
+def test_hibernation_waits_until_the_leader_is_known() -> None:
     assert pods(CRASHING, CRASHING) == [
         "wait (the leader is not known)",
-        "scale from 2 to 1 is held back: Patroni does not say which member leads",
+        "scale from 2 to 1 is held back: Patroni reports no leader",
     ]
     assert "acid-demo-0: it lags by more than" in pods(REPLICA.but(lag=99999999), LEADER)[-1]
 
 
 def test_a_cluster_that_must_not_commit_alone_may_sleep() -> None:
     strict = {"synchronous_mode": True, "synchronous_mode_strict": True}
-    assert pods(LEADER, SYNC, dynamic=strict) == ["1 members", "wait (one member less)"]
+    assert pods(LEADER, SYNC, dynamic=strict) == ["1 members", "wait (removing one member)"]
 
 
 def specs(life: Life) -> dict[tuple[str, str], Any]:
-    """What is wanted of every object but the pods."""
+    """The desired state of every object but the pods."""
     return {
         (kind, name): msgspec.json.decode(msgspec.json.encode(getattr(view, "spec", None)))
         for kind, views in life.world.observed.children.items()
@@ -62,7 +62,7 @@ def specs(life: Life) -> dict[tuple[str, str], Any]:
 
 @pytest.mark.parametrize("parallel", [False, True])
 def test_back_as_it_was(parallel: bool) -> None:
-    """The same objects, with the same content, and member 0 leads first."""
+    """The same objects, with the same content, and switching over to member 0 first."""
     policy = {"pod_management_policy": "parallel" if parallel else "ordered_ready"}
     life = Life.begin(policy, numberOfInstances=3, enableConnectionPooler=True, enableLogicalBackup=True)
     life.settle()
@@ -83,7 +83,7 @@ def test_back_as_it_was(parallel: bool) -> None:
     assert not any(MARK in claim.metadata.annotations for claim in life.world.observed.claims.values())
 
 
-def test_members_that_run_already_stay_while_nobody_leads() -> None:
+def test_members_that_run_already_stay_without_a_leader() -> None:
     """The mark of the sleep is gone, and the operator has not heard of that yet."""
     asleep = claim("pgdata-acid-demo-0", "5Gi")
     asleep["metadata"] = {**asleep["metadata"], "annotations": {MARK: "true"}}

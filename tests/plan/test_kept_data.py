@@ -10,7 +10,7 @@ from pgherd.plan.steps import Apply
 from plan.test_claims import claim
 from plan.worlds import LEADER, STARTING, lines, plan
 
-WAITS = "wait (members with data from before start first)"
+WAITS = "wait (members with existing data start first)"
 OWNED = {"cluster-name": "acid-demo"}
 
 
@@ -25,7 +25,7 @@ def state(kind: str, initialize: str) -> dict[str, Any]:
 
 
 def replicas(*members: Any, **around: Any) -> tuple[int | None, bool]:
-    """Replicas that are written (None: none), and whether data are waited for."""
+    """Replicas that are written (None: none), and whether data is waited for."""
     made = plan(members, **around)
     written = [
         step.manifest["spec"]["replicas"]

@@ -38,14 +38,14 @@ def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni
 def test_it_is_handed_to_the_member_that_would_start_first() -> None:
     made = deletion([REPLICA, LEADER])
     assert lines(made) == [
-        f"{MARK} (acid-demo-1 led when the cluster was deleted, and the volumes stay)",
+        f"{MARK} (acid-demo-1 was the leader when the cluster was deleted, and the volumes stay)",
         f"{SWITCH} (the cluster was deleted, its volumes stay, and a new one would start with acid-demo-0)",
-        "wait (member 0 leads first)",
+        "wait (switching over to member 0 first)",
     ]
 
 
 def test_patroni_is_asked_once_and_with_the_password_of_its_api() -> None:
-    """A refusal does not keep the cluster for ever."""
+    """A refusal does not keep the cluster forever."""
     assert effects(deletion([REPLICA, LEADER], extra=claims(0, 1, member_1="1"))) == ["delete StatefulSet/acid-demo"]
     seen = observed([REPLICA, LEADER], metadata=deleted(), extra=claims(0, 1))
     (password,) = plan_tear_down(seen, configuration(**KEEP), NOW).target.patroni
@@ -72,7 +72,7 @@ def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
         ([REPLICA, LEADER.but(state="stopped")], {}),
         ([REPLICA, LEADER], {"patroni": "no answer"}),
     ],
-    ids=["member 0 leads", "the volumes go", "no healthy leader", "nobody knows"],
+    ids=["member 0 leads", "the volumes go", "no healthy leader", "unknown"],
 )
 def test_otherwise_it_is_deleted_as_ever(members: list[One], around: dict[str, Any]) -> None:
     assert effects(deletion(members, **around)) == ["delete StatefulSet/acid-demo"]
@@ -89,9 +89,9 @@ def test_a_later_leader_overrules_an_older_mark() -> None:
         (claims(0, 1), None),
         (claims(0, 1, member_0="4", member_1="3"), None),
         (claims(0, 1, member_1="odd"), None),
-        (claims(0, 1, member_1="3"), "acid-demo-1 led when the earlier cluster of this name was deleted"),
-        (claims(0, 1, 2, member_1="3", member_2="10"), "acid-demo-2 led when"),
-        (claims(1, 2), "pgdata-acid-demo-1, pgdata-acid-demo-2 of an earlier cluster of this name are there"),
+        (claims(0, 1, member_1="3"), "acid-demo-1 was the leader when the earlier cluster was deleted"),
+        (claims(0, 1, 2, member_1="3", member_2="10"), "acid-demo-2 was the leader when"),
+        (claims(1, 2), "pgdata-acid-demo-1, pgdata-acid-demo-2 remain from an earlier cluster"),
     ],
 )
 @pytest.mark.parametrize("statefulset", [False, True])

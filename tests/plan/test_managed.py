@@ -1,4 +1,4 @@
-"""A key that leaves the manifest leaves Patroni; one that somebody else set stays (spec lifecycle W-14)."""
+"""A key that leaves the manifest leaves Patroni; one that a user set stays (spec lifecycle W-14)."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_the_record_is_written_before_patroni_is_told() -> None:
     assert "pods" in configuration.needs
 
 
-def test_what_was_wanted_and_is_not_any_more_is_removed_and_then_forgotten() -> None:
+def test_a_dropped_key_is_removed_and_then_forgotten() -> None:
     was = parameters(work_mem="8MB") | {"patroni": {"ttl": 60, "slots": {"cdc": {"type": "physical"}}}}
     made = plan([LEADER, REPLICA], spec={}, was=was)
     assert patches(made) == [{"ttl": 30, "slots": {"cdc": None}, "postgresql": {"parameters": {"work_mem": None}}}]
@@ -57,7 +57,7 @@ def test_while_patroni_is_silent_nothing_is_forgotten() -> None:
     assert write.manifest["metadata"]["annotations"][MANAGED] == '{"parameters":["work_mem"]}'
 
 
-def test_what_somebody_set_by_hand_stays() -> None:
+def test_a_key_set_by_hand_stays() -> None:
     by_hand = {
         "synchronous_mode": "quorum",
         "slots": {"theirs": {"type": "physical"}},
@@ -67,7 +67,7 @@ def test_what_somebody_set_by_hand_stays() -> None:
 
 
 def test_a_record_that_cannot_be_read_removes_nothing() -> None:
-    """It is written anew, with what is wanted."""
+    """It is rewritten with the desired keys."""
     for text in ("{", "[]", '{"parameters":5}', '"x"'):
         live = make_cluster([LEADER, REPLICA], spec={}, was=parameters(work_mem="8MB")).observed.statefulset
         assert live is not None

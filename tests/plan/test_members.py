@@ -1,4 +1,4 @@
-"""Dynamic configuration, restarts, pods made anew: in this order, one at a time."""
+"""Dynamic configuration, restarts, pods recreated: in this order, one at a time."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration
 from plan.worlds import CRASHING, FORMER, LEADER, MEMBERS, REPLICA, STARTING, One, lines, make_cluster, plan
 
 WORK_MEM = {"postgresql": {"version": "18", "parameters": {"work_mem": "7MB"}}}
-TAKES_OVER = "wait (Patroni takes over the configuration in its next loop)"
+TAKES_OVER = "wait (Patroni applies the configuration in its next loop)"
 ONE_BY_ONE = "wait (members restart one after another)"
-GO_ON = "wait (the rolling update goes on when all members are well)"
+GO_ON = "wait (the rolling update continues when all members are healthy)"
 MORE = (("max_connections", "100", "200"),)
 LESS = (("max_connections", "200", "100"),)
 
@@ -24,7 +24,7 @@ def members(*found: One, **around: Any) -> list[str]:
 def test_only_what_differs_is_sent() -> None:
     made = plan([LEADER, REPLICA], spec=WORK_MEM, was={})
     assert lines(made, *MEMBERS) == [
-        "patch dynamic configuration (postgresql.parameters.work_mem) (the manifest asks for other values)",
+        "patch dynamic configuration (postgresql.parameters.work_mem) (the values differ from the manifest)",
         TAKES_OVER,
     ]
     (step,) = [step for step in made.steps if isinstance(step, PatchDynamicConfiguration)]
@@ -72,14 +72,14 @@ def test_restart_replica_first() -> None:
 
 
 def test_a_member_that_does_not_answer_is_not_restarted() -> None:
-    """A pod that was just made anew has the new values, while the others still say that it waits for them."""
+    """A pod that was just recreated has the new values, while the others still say that it waits for them."""
     cluster = make_cluster([LEADER, REPLICA.but(pending=MORE)])
     instances = tuple(
         replace(instance, status=None) if instance.name == "acid-demo-1" else instance
         for instance in cluster.observed.instances
     )
     silent = replace(cluster, observed=replace(cluster.observed, instances=instances))
-    waits = ["wait (acid-demo-1 is asked whether it needs a restart once it answers)"]
+    waits = ["wait (waiting for acid-demo-1 to report whether it needs a restart)"]
     assert lines(plan_cluster(silent), *MEMBERS) == waits
 
 
@@ -90,7 +90,7 @@ def test_a_decrease_reaches_the_primary_first() -> None:
 
 
 def test_a_decrease_comes_after_the_rolling_update() -> None:
-    """A pod that is made anew meanwhile takes the former value from its primary."""
+    """A pod that is recreated meanwhile takes the former value from its primary."""
     less, old = {"pending": LESS}, {"template": FORMER}
     assert members(LEADER.but(**less, **old), REPLICA.but(**less))[0].startswith("switch over from acid-demo-0 ")
     assert members(REPLICA.but(**less, **old), LEADER.but(**less))[0].startswith("recreate Pod/acid-demo-0 ")
@@ -105,9 +105,9 @@ def test_replicas_take_over_a_decrease_a_minute_after_their_primary() -> None:
         since = {"type": "Progressing", "status": "True", "lastTransitionTime": f"2026-03-02T{began}Z"}
         return members(primary, replica, status={"conditions": [since]})[0]
 
-    waits = "wait (acid-demo-1 restarts a minute after acid-demo-0, when it can take over the smaller values)"
+    waits = "wait (acid-demo-1 restarts a minute after acid-demo-0, when it can apply the lower values)"
     restarts = "restart PostgreSQL in acid-demo-1 (a parameter needs a restart: max_connections 200 → 100)"
-    assert members(LEADER, replica) == [waits], "nobody knows since when"
+    assert members(LEADER, replica) == [waits], "the start of the change is unknown"
     assert first_line("11:59:01", LEADER) == waits, "the primary may not have heard of the change"
     assert first_line("11:58:00", LEADER.but(postmaster="2026-03-02 11:59:01+00:00")) == waits
     assert first_line("11:58:00", LEADER.but(postmaster="2026-03-02 11:59:00+00:00")) == restarts
@@ -128,7 +128,7 @@ def test_restart_waits_until_all_are_well() -> None:
     ]
 
 
-def test_a_restart_that_waits_does_not_keep_a_sick_pod_from_being_mended() -> None:
+def test_a_restart_that_waits_does_not_keep_an_unhealthy_pod_from_being_repaired() -> None:
     assert members(LEADER.but(pending=MORE), CRASHING.but(template=FORMER)) == [
         ONE_BY_ONE,
         "restart PostgreSQL in acid-demo-0 is held back: acid-demo-1 is not healthy",
@@ -137,7 +137,7 @@ def test_a_restart_that_waits_does_not_keep_a_sick_pod_from_being_mended() -> No
     ]
 
 
-def test_no_healthy_pod_is_made_anew_while_a_restart_is_pending() -> None:
+def test_no_healthy_pod_is_recreated_while_a_restart_is_pending() -> None:
     assert members(LEADER.but(pending=MORE), REPLICA, REPLICA.but(template=FORMER)) == [
         "restart PostgreSQL in acid-demo-0 (a parameter needs a restart: max_connections 100 → 200)",
         ONE_BY_ONE,

@@ -9,7 +9,7 @@ from operation_objects import operation
 from plan.worlds import LEADER, REPLICA, STARTING, One, lines, plan
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
-ASKED = "(PostgresOperation wish asks for it)"
+ASKED = "(requested by PostgresOperation wish)"
 BEGUN = {"phase": "Running", "startTime": "2026-03-02T11:59:50Z", "steps": [{"name": f"move {ONE}"}]}
 
 
@@ -35,7 +35,7 @@ def steps(
 
 
 def write(phase: str, message: str) -> str:
-    return f"write down that it is {phase} on PostgresOperation/wish ({message})"
+    return f"set the phase to {phase} on PostgresOperation/wish ({message})"
 
 
 def test_a_replica_gives_its_volume_up_first() -> None:
@@ -53,30 +53,30 @@ def test_nothing_goes_while_another_member_is_not_well() -> None:
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"), claim("acid-demo-2", "5Gi", "slow")]
     behind = REPLICA.but(lag=2**30)
     assert steps([LEADER, REPLICA, behind], *old) == [
-        write("Pending", "acid-demo-2 copies the data, or follows not closely yet")
+        write("Pending", "acid-demo-2 is still copying data or catching up")
     ]
     moved = [claim(ZERO, "5Gi", "slow"), claim(ONE, "2Gi", "slow")]
     copying = REPLICA.but(state="creating replica")
     assert steps([LEADER, copying], *moved, status=BEGUN) == [
-        write("Running", f"{ONE} copies the data, or follows not closely yet")
+        write("Running", f"{ONE} is still copying data or catching up")
     ]
 
 
-def test_the_second_copy_stays_while_the_first_pod_is_made_anew() -> None:
+def test_the_second_copy_stays_while_the_first_pod_is_recreated() -> None:
     """For a moment there is neither a pod nor a claim of the member whose volume went."""
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow")]
     assert steps([LEADER, REPLICA], *old, status=BEGUN, wanted=3) == [
-        write("Running", "a member is being made, which has no copy yet")
+        write("Running", "a member is being created and has no data yet")
     ]
     assert steps([LEADER], old[0], status=BEGUN, wanted=2) == [
-        write("Running", "a member is being made, which has no copy yet")
+        write("Running", "a member is being created and has no data yet")
     ]
 
 
 def test_the_primary_hands_over_and_comes_last() -> None:
     moved = [claim(ZERO, "5Gi", "slow"), claim(ONE, "2Gi", "slow")]
     written, handover = steps([LEADER, REPLICA], *moved, status=BEGUN)
-    assert written == write("Running", f"{ZERO} hands over to {ONE}, and moves last")
+    assert written == write("Running", f"{ZERO} switches over to {ONE} and moves last")
     assert handover == f"switch over from {ZERO} to {ONE} {ASKED}"
     assert f"recreate Pod/{ZERO} {ASKED}" in steps([REPLICA, LEADER], *moved, status=BEGUN)
 
@@ -84,24 +84,24 @@ def test_the_primary_hands_over_and_comes_last() -> None:
 def test_it_is_over_when_all_claims_are_as_wanted() -> None:
     moved = [claim(ZERO, "2Gi", "slow"), claim(ONE, "2Gi", "slow")]
     (over,) = steps([REPLICA, LEADER], *moved, status=BEGUN)
-    assert over == write("Succeeded", "each volume is as the manifest says")
+    assert over == write("Succeeded", "all volumes match the manifest")
 
 
 def test_the_only_member_stays() -> None:
     (refused,) = steps([LEADER], claim(ZERO, "5Gi", "slow"))
-    assert "nobody else has a copy" in refused
+    assert "has no replica to copy from" in refused
 
 
 def test_no_volume_goes_before_the_statefulset_makes_other_ones() -> None:
     """It would come back as it was, and go again, for as long as the StatefulSet cannot be written."""
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow")]
     former = {"volume": {"size": "5Gi", "storageClass": "slow"}}
-    waits = [write("Pending", "the StatefulSet does not make such volumes yet")]
+    waits = [write("Pending", "the StatefulSet does not have the new volume template yet")]
     assert steps([LEADER, REPLICA], *old, was=former) == waits
     assert steps([LEADER, REPLICA], *old, was=former, size="5Gi", storageClass="fast") == waits
 
 
-def test_a_volume_that_nobody_can_make_is_given_up_before_others() -> None:
+def test_a_volume_that_cannot_be_provisioned_is_given_up_before_others() -> None:
     """The manifest was corrected meanwhile, so the volumes that were made before differ, too."""
     made = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "fast"), claim("acid-demo-2", "5Gi", "fast")]
     begun = {**BEGUN, "steps": [{"name": f"move {ONE}"}, {"name": "move acid-demo-2"}]}
@@ -118,7 +118,7 @@ def test_former_data_do_not_go_with_their_volume() -> None:
     """A restore keeps them until a person confirms."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
     (refused,) = steps([LEADER, REPLICA.but(annotations=kept)], claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"))
-    assert f"Failed on PostgresOperation/wish ({ONE} keeps former data. Cure: pgherd upgrade" in refused
+    assert f"Failed on PostgresOperation/wish ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
 
 
 def test_the_operation_shows_the_progress_of_the_copy() -> None:

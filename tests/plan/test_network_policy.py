@@ -15,7 +15,7 @@ def planned(options: dict[str, Any], **around: Any) -> list[str]:
     other = {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
-        "metadata": {"name": "somebody", "labels": {"cluster-name": "acid-demo"}},
+        "metadata": {"name": "stranger", "labels": {"cluster-name": "acid-demo"}},
     }
     return lines(plan([LEADER], options=options, extra=[other], **around), "network policy")
 
@@ -26,11 +26,11 @@ def test_it_is_made_on_request_and_removed_on_request() -> None:
     assert planned({"enable_network_policies": False}, had=ON) == [
         "delete NetworkPolicy/acid-demo (enable_network_policies is off)"
     ]
-    assert planned({}, had=ON) == [], "nobody looks at policies"
+    assert planned({}, had=ON) == [], "policies are not observed"
 
 
 def test_the_operator_never_keeps_itself_out() -> None:
     assert planned({"enable_network_policies": True}, had={}) == [
-        "limit who reaches the cluster is held back: "
-        "the operator is in no pod and would be kept out; name its addresses in network_policy_operators"
+        "restrict network access to the cluster is held back: "
+        "the operator runs outside a pod and would be locked out; add its addresses to network_policy_operators"
     ]

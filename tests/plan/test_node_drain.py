@@ -29,7 +29,7 @@ def departure(members: list[One], nodes: list[str], going: list[str], **around: 
 
 def test_the_primary_leaves_by_a_switchover() -> None:
     assert departure([LEADER, REPLICA], ["a", "b"], ["a"]) == [
-        "switch over from acid-demo-0 to acid-demo-1 (acid-demo-0 leads and its node a is cordoned)",
+        "switch over from acid-demo-0 to acid-demo-1 (acid-demo-0 is the leader and its node a is cordoned)",
         GO_ON,
     ]
 
@@ -46,12 +46,12 @@ def test_not_to_a_member_that_leaves_too() -> None:
 
 def test_when_all_nodes_leave_the_primary_stays() -> None:
     [wait, blocked] = departure([LEADER, REPLICA], ["a", "b"], ["a", "b"])
-    assert "hand over from acid-demo-0 (node a is cordoned)" in blocked
+    assert "switch over from acid-demo-0 (node a is cordoned)" in blocked
     assert "acid-demo-1: is about to go away" in blocked
     assert wait == GO_ON
 
 
-def test_nobody_takes_over_who_lags() -> None:
+def test_a_lagging_member_is_not_promoted() -> None:
     [_, blocked] = departure([LEADER, REPLICA.but(lag=None)], ["a", "b"], ["a"])
     assert "no member can take over" in blocked
 
@@ -63,11 +63,11 @@ def test_leaving_comes_before_a_rolling_update() -> None:
 
 
 def test_leaving_comes_before_removing_a_member() -> None:
-    """Which may be refused for good. Nobody takes over who is about to be removed."""
+    """Which may be refused for good. A member that is about to be removed is not promoted."""
     around: dict[str, Any] = {"spec": {"numberOfInstances": 2}, "was": {"numberOfInstances": 3}}
     made = departure([LEADER, REPLICA.but(lag=16), REPLICA], ["a", "b", "c"], ["a"], **around)
     assert made[0].startswith("switch over from acid-demo-0 to acid-demo-1 ")
-    assert "one member less" not in "".join(made)
+    assert "removing one member" not in "".join(made)
     around = {"spec": {"numberOfInstances": 0}, "was": {"numberOfInstances": 2}}
     assert departure([LEADER, REPLICA], ["a", "b"], ["a"], **around) == ["wait (the number of members changes first)"]
 
@@ -78,17 +78,17 @@ def test_a_manifest_that_cannot_be_built_does_not_keep_the_primary() -> None:
 
 
 def test_a_rolling_update_does_not_hand_over_to_a_node_that_goes() -> None:
-    """The primary would leave that node at once, back to the pod that is to be made anew, and so on without end."""
+    """The primary would leave that node at once, back to the pod that is to be recreated, and so on without end."""
     [wait, blocked] = departure([LEADER.but(template=FORMER), REPLICA], ["a", "b"], ["b"])
-    assert wait == "wait (the rolling update goes on when all members are well)"
-    assert blocked.startswith("hand over from acid-demo-0 to recreate it (the pod template changed) is held back")
+    assert wait == "wait (the rolling update continues when all members are healthy)"
+    assert blocked.startswith("switch over from acid-demo-0 to recreate it (the pod template changed) is held back")
     assert "acid-demo-1: is about to go away" in blocked
     three = [LEADER.but(template=FORMER), REPLICA, REPLICA]
     assert departure(three, ["a", "b", "c"], ["b"])[0].startswith("switch over from acid-demo-0 to acid-demo-2 ")
 
 
 @pytest.mark.parametrize("around", [{}, {"spec": {"numberOfInstances": 2}, "was": {"numberOfInstances": 3}}])
-def test_not_to_a_member_that_patroni_remembers_and_nobody_hears(around: dict[str, Any]) -> None:
+def test_not_to_a_member_that_patroni_remembers_but_is_unreachable(around: dict[str, Any]) -> None:
     """It is named as streaming, without lag, for as long as its pod object exists."""
     made = make_cluster([REPLICA, REPLICA.but(lag=16), LEADER], **around)
     placed = tuple(replace(one, node="abc"[one.ordinal]) for one in made.observed.instances)
@@ -142,14 +142,14 @@ def test_a_replica_on_a_lost_node_is_not_believed_and_a_leader_is(sick: int, hea
     assert [one.is_healthy for one in seen.instances] == healthy
     state = "" if healthy[sick] else " is not healthy"
     assert conditions["Degraded"]["message"] == f"acid-demo-{sick}{state} (node {'ab'[sick]} is not ready: gone)"
-    assert conditions["Ready"]["message"] == "acid-demo-0 takes writes"
+    assert conditions["Ready"]["message"] == "acid-demo-0 accepts writes"
 
 
 def test_outside_of_the_windows_the_primary_stays_until_one_opens() -> None:
     """Spec lifecycle 3.9 (c). It is noon."""
     spec = {"maintenanceWindows": ["23:00-23:30"]}
     assert departure([LEADER, REPLICA], ["a", "b"], ["a"], spec=spec) == [
-        "hand over from acid-demo-0 (node a is cordoned) is held back: the next maintenance window opens on "
+        "switch over from acid-demo-0 (node a is cordoned) is held back: the next maintenance window opens on "
         "Mon 2026-03-02 at 23:00 UTC"
     ]
     spec = {"maintenanceWindows": ["12:00-12:30"]}

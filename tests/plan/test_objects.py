@@ -168,7 +168,7 @@ def test_difference() -> None:
     assert difference(applied(MANIFEST, edited=True), MANIFEST) == EDITED
 
 
-def test_what_a_server_owns_differently_is_learned_and_not_applied_for_ever() -> None:
+def test_what_a_server_owns_differently_is_learned_and_not_applied_forever() -> None:
     odd = applied(MANIFEST, edited=True)
     learned: dict[fingerprint.Learned, None] = {}
     fingerprint.learn(learned, odd.metadata.ownership, MANIFEST)

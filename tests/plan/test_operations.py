@@ -29,12 +29,12 @@ def told(members: list[Any], *wishes: Mapping[str, Any], **around: Any) -> list[
 
 
 def waits(members: list[Any], wish: Mapping[str, Any]) -> bool:
-    """Whether the operation is looked at again although nothing is heard."""
+    """True if the operation is checked again without an event."""
     return any(line.startswith("wait") for line in lines(plan(members, extra=[wish]), "operations"))
 
 
 def write(phase: str, message: str, name: str = "wish") -> str:
-    return f"write down that it is {phase} on PostgresOperation/{name} ({message})"
+    return f"set the phase to {phase} on PostgresOperation/{name} ({message})"
 
 
 def test_every_action_of_the_api_can_be_carried_out() -> None:
@@ -44,9 +44,9 @@ def test_every_action_of_the_api_can_be_carried_out() -> None:
 def test_a_switchover_writes_down_who_leads_before_it_asks_patroni() -> None:
     made = plan([LEADER, REPLICA], extra=[operation("Switchover")])
     assert lines(made, "operations") == [
-        write("Running", f"the leadership moves from {ZERO} to {ONE}"),
-        f"switch over from {ZERO} to {ONE} (PostgresOperation wish asks for it)",
-        f"wait (PostgresOperation wish: the leadership moves from {ZERO} to {ONE})",
+        write("Running", f"switching over from {ZERO} to {ONE}"),
+        f"switch over from {ZERO} to {ONE} (requested by PostgresOperation wish)",
+        f"wait (PostgresOperation wish: switching over from {ZERO} to {ONE})",
     ]
     status, switchover = made.effects
     assert isinstance(status, PatchObject)
@@ -58,22 +58,22 @@ def test_a_switchover_writes_down_who_leads_before_it_asks_patroni() -> None:
 @pytest.mark.parametrize(
     ("members", "expected"),
     [
-        ([LEADER, REPLICA], f"{ONE} takes the leadership"),
-        ([REPLICA, LEADER], f"{ONE} leads"),
-        ([REPLICA, REPLICA, LEADER], "acid-demo-2 leads now, not acid-demo-1"),
+        ([LEADER, REPLICA], f"promoting {ONE}"),
+        ([REPLICA, LEADER], f"{ONE} is the leader"),
+        ([REPLICA, REPLICA, LEADER], "acid-demo-2 is now the leader, not acid-demo-1"),
     ],
-    ids=["not yet", "done", "somebody else"],
+    ids=["not yet", "done", "another member"],
 )
 def test_what_came_of_a_switchover_is_seen_and_not_remembered(members: list[Any], expected: str) -> None:
     wish = operation("Switchover", status=running("hand over", leader=ZERO, candidate=ONE))
-    phase = {f"{ONE} takes the leadership": "Running", f"{ONE} leads": "Succeeded"}.get(expected, "Failed")
-    again = [f"switch over from {ZERO} to {ONE} (PostgresOperation wish asks for it)"] if phase == "Running" else []
+    phase = {f"promoting {ONE}": "Running", f"{ONE} is the leader": "Succeeded"}.get(expected, "Failed")
+    again = [f"switch over from {ZERO} to {ONE} (requested by PostgresOperation wish)"] if phase == "Running" else []
     assert told(members, wish) == [write(phase, expected), *again]
 
 
 def test_a_switchover_that_patroni_never_carried_out_fails() -> None:
     wish = operation("Switchover", status=running("hand over", "11:50:00", leader=ZERO, candidate=ONE))
-    assert told([LEADER, REPLICA], wish) == [write("Failed", f"{ZERO} still leads")]
+    assert told([LEADER, REPLICA], wish) == [write("Failed", f"{ZERO} is still the leader")]
 
 
 def test_a_switchover_waits_for_a_candidate_until_its_deadline() -> None:
@@ -88,16 +88,16 @@ def test_a_switchover_waits_for_a_candidate_until_its_deadline() -> None:
 
 @pytest.mark.parametrize(
     ("why", "said"),
-    [("waits for early", "waits for early"), ("", "no operator looked at it")],
+    [("waits for early", "waits for early"), ("", "no operator processed it")],
     ids=["another operation took hours", "the operator was away"],
 )
-def test_an_old_wish_does_not_come_true_at_night(why: str, said: str) -> None:
+def test_a_stale_request_never_starts(why: str, said: str) -> None:
     waiting = {"phase": "Pending", "message": why} if why else None
     old = operation("Switchover", created="06:00:00", startingDeadlineSeconds=600, status=waiting)
     assert told([LEADER, REPLICA], old) == [write("Failed", f"it could not begin within 600 s: {said}")]
     begun = running("hand over", leader=ZERO, candidate=ONE)
     under_way = operation("Switchover", created="06:00:00", startingDeadlineSeconds=600, status=begun)
-    assert told([REPLICA, LEADER], under_way) == [write("Succeeded", f"{ONE} leads")]
+    assert told([REPLICA, LEADER], under_way) == [write("Succeeded", f"{ONE} is the leader")]
 
 
 def test_a_name_that_no_member_bears_fails_at_once() -> None:
@@ -106,31 +106,28 @@ def test_a_name_that_no_member_bears_fails_at_once() -> None:
 
 
 def test_a_failover_is_refused_while_a_leader_is_well() -> None:
-    refusal = f"{ZERO} leads and is healthy; ask for a Switchover, which loses nothing"
+    refusal = f"{ZERO} is a healthy leader; request a Switchover, which loses no data"
     assert told([LEADER, REPLICA], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 
 
 def test_a_failover_gives_a_cluster_without_leader_to_the_member_that_is_named() -> None:
     assert told([REPLICA, REPLICA], operation("Failover", to=ONE)) == [
-        write("Running", f"{ONE} takes the leadership"),
-        f"fail over to {ONE} (PostgresOperation wish asks for it)",
+        write("Running", f"promoting {ONE}"),
+        f"fail over to {ONE} (requested by PostgresOperation wish)",
     ]
 
 
 def test_a_failover_to_a_member_that_does_not_start_fails_with_the_reason() -> None:
     """Patroni refuses it, and the forecast must not promise it."""
     down = REPLICA.but(state="start failed", tags={"start_failed": "no such library"})
-    refusal = (
-        f"{ONE} cannot lead, because Patroni promotes only a server that runs. "
-        "PostgreSQL does not start: no such library"
-    )
+    refusal = f"{ONE} cannot be promoted, because its server is not running. PostgreSQL does not start: no such library"
     assert told([down, down], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 
 
 def test_a_failover_is_not_asked_for_again_when_the_leader_is_well_again() -> None:
     """The first word was lost, and the leader has come back with rows that the other member lacks."""
     wish = operation("Failover", to=ONE, status=running("hand over", leader=ZERO, candidate=ONE))
-    again = f"fail over to {ONE} (PostgresOperation wish asks for it)"
+    again = f"fail over to {ONE} (requested by PostgresOperation wish)"
     assert again in told([LEADER.but(state="starting"), REPLICA], wish)
     assert again not in told([LEADER, REPLICA], wish)
 
@@ -138,7 +135,7 @@ def test_a_failover_is_not_asked_for_again_when_the_leader_is_well_again() -> No
 def test_a_restart_takes_replicas_first_and_one_at_a_time() -> None:
     assert told([LEADER, REPLICA], operation("Restart")) == [
         write("Running", f"{ONE} restarts"),
-        f"restart PostgreSQL in {ONE} (PostgresOperation wish asks for it)",
+        f"restart PostgreSQL in {ONE} (requested by PostgresOperation wish)",
     ]
     begun = running(f"restart {ONE}", started=REPLICA.postmaster)
     restarting = REPLICA.but(state="restarting")
@@ -146,7 +143,7 @@ def test_a_restart_takes_replicas_first_and_one_at_a_time() -> None:
     back = REPLICA.but(postmaster="2026-03-02 11:59:55+00:00")
     assert told([LEADER, back], operation("Restart", status=begun)) == [
         write("Running", f"{ZERO} restarts"),
-        f"restart PostgreSQL in {ZERO} (PostgresOperation wish asks for it)",
+        f"restart PostgreSQL in {ZERO} (requested by PostgresOperation wish)",
     ]
 
 
@@ -158,7 +155,7 @@ def test_a_restart_waits_for_the_others_to_be_well() -> None:
 
 def test_a_reload_is_done_before_it_is_written_down() -> None:
     assert told([LEADER, REPLICA], operation("Reload", member=ZERO)) == [
-        f"reload {ZERO} (PostgresOperation wish asks for it)",
+        f"reload {ZERO} (requested by PostgresOperation wish)",
         write("Succeeded", f"reloaded: {ZERO}"),
     ]
 
@@ -166,17 +163,17 @@ def test_a_reload_is_done_before_it_is_written_down() -> None:
 def test_a_rebuild_needs_a_healthy_leader_and_never_takes_the_leader() -> None:
     assert told([LEADER, REPLICA], operation("Rebuild", member=ONE)) == [
         write("Running", f"{ONE} copies the data of {ZERO}"),
-        f"copy the data of {ONE} anew (PostgresOperation wish asks for it)",
+        f"reinitialize {ONE} (requested by PostgresOperation wish)",
     ]
     assert told([LEADER, REPLICA], operation("Rebuild", member=ZERO)) == [
-        write("Failed", f"{ZERO} leads; hand the leadership over first (Switchover)")
+        write("Failed", f"{ZERO} is the leader; request a Switchover first")
     ]
     assert told([REPLICA, REPLICA], operation("Rebuild", member=ONE)) == [
         write("Pending", "there is no healthy leader to copy from")
     ]
 
 
-def test_a_rebuild_is_over_when_postgresql_has_started_anew_and_streams() -> None:
+def test_a_rebuild_is_over_when_postgresql_has_restarted_and_streams() -> None:
     wish = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
     copying = REPLICA.but(state="creating replica")
     assert told([LEADER, copying], wish) == [write("Running", f"{ONE} copies the data: creating replica")]
@@ -186,28 +183,32 @@ def test_a_rebuild_is_over_when_postgresql_has_started_anew_and_streams() -> Non
 
 def test_pause_and_resume() -> None:
     assert told([LEADER, REPLICA], operation("Pause")) == [
-        write("Running", "Patroni takes it over in its next loop"),
-        "patch dynamic configuration (pause) (PostgresOperation wish asks for it)",
+        write("Running", "Patroni applies the change in its next loop"),
+        "patch dynamic configuration (pause) (requested by PostgresOperation wish)",
     ]
     assert told([LEADER, REPLICA], operation("Pause"), paused=True) == [
-        write("Succeeded", "Patroni is paused: nobody takes over by itself")
+        write("Succeeded", "Patroni is paused: automatic failover is off")
     ]
-    assert told([LEADER, REPLICA], operation("Resume")) == [write("Succeeded", "Patroni decides again")]
+    assert told([LEADER, REPLICA], operation("Resume")) == [
+        write("Succeeded", "Patroni has resumed: automatic failover is on")
+    ]
 
 
 def test_what_was_written_down_and_not_done_is_done_again() -> None:
     """The operator died between the two. The steps name the leader, or the postmaster, that they are for."""
     restart = operation("Restart", status=running(f"restart {ONE}", started=REPLICA.postmaster))
-    assert told([LEADER, REPLICA], restart)[1:] == [f"restart PostgreSQL in {ONE} (PostgresOperation wish asks for it)"]
+    assert told([LEADER, REPLICA], restart)[1:] == [
+        f"restart PostgreSQL in {ONE} (requested by PostgresOperation wish)"
+    ]
     rebuild = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
-    assert told([LEADER, REPLICA], rebuild)[1:] == [f"copy the data of {ONE} anew (PostgresOperation wish asks for it)"]
+    assert told([LEADER, REPLICA], rebuild)[1:] == [f"reinitialize {ONE} (requested by PostgresOperation wish)"]
 
 
 def test_one_operation_at_a_time_the_oldest_first() -> None:
     wishes = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early")]
     assert told([LEADER, REPLICA], *wishes) == [
-        write("Running", f"the leadership moves from {ZERO} to {ONE}", "early"),
-        f"switch over from {ZERO} to {ONE} (PostgresOperation early asks for it)",
+        write("Running", f"switching over from {ZERO} to {ONE}", "early"),
+        f"switch over from {ZERO} to {ONE} (requested by PostgresOperation early)",
         write("Pending", "waits for early", "late"),
     ]
 
@@ -220,11 +221,11 @@ def test_one_operation_at_a_time_the_oldest_first() -> None:
     ],
 )
 def test_a_failover_does_not_wait_for_what_needs_a_leader_itself(first: Mapping[str, Any]) -> None:
-    """Each would wait for the other, and nobody could write."""
+    """Each would wait for the other, and no client could write."""
     copying = REPLICA.but(state="creating replica")
     assert told([REPLICA, REPLICA, copying], first, operation("Failover", "late", to=ONE)) == [
-        write("Running", f"{ONE} takes the leadership", "late"),
-        f"fail over to {ONE} (PostgresOperation late asks for it)",
+        write("Running", f"promoting {ONE}", "late"),
+        f"fail over to {ONE} (requested by PostgresOperation late)",
         write("Pending", "waits for late", "early"),
     ]
 
@@ -240,12 +241,12 @@ def test_a_failover_waits_while_the_data_are_exchanged(action: str) -> None:
     assert not any("fail over" in line for line in made)
 
 
-def test_what_waits_for_approval_holds_nobody_back() -> None:
+def test_what_waits_for_approval_blocks_nothing() -> None:
     wishes = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early", approved=False)]
     assert told([LEADER, REPLICA], *wishes) == [
         write("Pending", "waits for approval: set spec.approved to true", "early"),
         write("Running", f"{ONE} restarts", "late"),
-        f"restart PostgreSQL in {ONE} (PostgresOperation late asks for it)",
+        f"restart PostgreSQL in {ONE} (requested by PostgresOperation late)",
     ]
 
 
@@ -256,7 +257,7 @@ def test_the_planner_restarts_nothing_beside_a_switchover() -> None:
     assert lines(made, "restarts", "rolling update") == []
 
 
-def test_no_other_copy_goes_in_the_pass_in_which_one_is_made_anew() -> None:
+def test_no_other_copy_goes_in_the_pass_in_which_one_is_recreated() -> None:
     """All members look healthy then."""
     old = REPLICA.but(template=FORMER)
     assert "recreate" in "".join(lines(plan([LEADER, REPLICA, old]), "rolling update"))
@@ -283,7 +284,7 @@ def test_finished_operations_are_kept_by_number_and_age() -> None:
         f"delete PostgresOperation/done-{day:02} (the newest {KEPT} are kept)" for day in (6, 5)
     ]
     old = operation("Reload", status={"phase": "Failed", "completionTime": "2026-01-02T00:00:00Z"})
-    assert told([LEADER, REPLICA], old) == ["delete PostgresOperation/wish (it ended long ago)"]
+    assert told([LEADER, REPLICA], old) == ["delete PostgresOperation/wish (its retention period is over)"]
 
 
 def test_an_action_of_a_newer_release_fails_with_what_is_known() -> None:
@@ -301,28 +302,28 @@ def archiving(**facts: Any) -> list[Any]:
 
 def test_a_backup_is_asked_of_a_replica() -> None:
     assert told(archiving(), operation("Backup")) == [
-        write("Running", f"{ONE} makes a full base backup"),
-        f"make a full base backup in {ONE} (PostgresOperation wish asks for it)",
+        write("Running", f"{ONE} is taking a full base backup"),
+        f"take a full base backup in {ONE} (requested by PostgresOperation wish)",
     ]
-    assert told(archiving()[:1], operation("Backup"))[0] == write("Running", f"{ZERO} makes a full base backup")
+    assert told(archiving()[:1], operation("Backup"))[0] == write("Running", f"{ZERO} is taking a full base backup")
 
 
 def test_a_backup_without_an_archive_is_refused() -> None:
-    expected = "no member says that it archives: set wal_s3_bucket or its like, with pgherd's own image"
+    expected = "no member reports an archive: use pgherd's image and set wal_s3_bucket or a similar option"
     assert told([LEADER, REPLICA], operation("Backup")) == [write("Failed", expected)]
 
 
 def test_a_backup_says_how_far_it_is() -> None:
     begun = running("base backup", "11:59:00", backup=FORMER_BACKUP["backup"], tried="", member=ONE)
     (line,) = told(archiving(wanted=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
-    assert line == write("Running", f"{ONE} makes a full base backup: storing base_1: 20 %")
+    assert line == write("Running", f"{ONE} is taking a full base backup: storing base_1: 20 %")
 
 
 @pytest.mark.parametrize(
     ("facts", "since", "expected"),
     [
         ({}, "11:59:50", []),
-        ({}, "11:59:00", [f"make a full base backup in {ONE} (PostgresOperation wish asks for it)"]),
+        ({}, "11:59:00", [f"take a full base backup in {ONE} (requested by PostgresOperation wish)"]),
         ({"wanted": True}, "11:59:00", []),
         ({"backup": "2026-03-02T11:59:58Z", "wanted": True, "requested": "uid-of-wish"}, "11:59:00", []),
         (
@@ -338,5 +339,7 @@ def test_a_backup_goes_on_until_the_members_speak_of_another_one(
     facts: dict[str, Any], since: str, expected: list[str]
 ) -> None:
     begun = running("base backup", since, backup=FORMER_BACKUP["backup"], tried="", member=ONE)
-    made = told(archiving(**facts), operation("Backup", status={**begun, "message": f"{ONE} makes a full base backup"}))
+    made = told(
+        archiving(**facts), operation("Backup", status={**begun, "message": f"{ONE} is taking a full base backup"})
+    )
     assert made == expected

@@ -1,4 +1,4 @@
-"""Secret, database and pods agree on the passwords that pods log in with; nobody stays locked out."""
+"""Secret, database and pods agree on the passwords that pods log in with; no role stays locked out."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def refused(*members: One, because: Unknown = REFUSED, **around: Any) -> tuple[C
     return seen, plan_cluster(seen)
 
 
-def test_a_superuser_who_is_refused_gets_the_password_of_the_secret_and_pods_start_anew_with_it() -> None:
+def test_a_superuser_who_is_refused_gets_the_password_of_the_secret_and_pods_restart_with_it() -> None:
     seen, made = refused()
     assert effects(made) == ["set the password of role/postgres in Pod/acid-demo-0", *FLAGS]
     step = next(step for step in made.steps if isinstance(step, SetSuperuserPassword))
@@ -80,7 +80,7 @@ def test_a_rotated_superuser_is_a_role_of_its_own() -> None:
     assert effects(plan_cluster(seen)) == []
 
 
-def test_a_lost_secret_is_made_first_and_nobody_logs_in_with_a_password_that_is_nowhere() -> None:
+def test_a_lost_secret_is_made_first_and_no_unsaved_password_is_used() -> None:
     seen = make_cluster([LEADER, REPLICA], without=[SUPERUSER])
     assert superuser_address(seen.observed, seen.context) is None
     assert effects(plan_cluster(seen)) == [f"create {SUPERUSER}"]
@@ -112,7 +112,7 @@ def test_pods_are_marked_before_the_password_that_they_replicate_with_changes(pa
     assert replication(password) == [*(f"{flag} ({marked})" for flag in FLAGS), f"alter role/standby: password ({why})"]
 
 
-def test_no_pod_is_made_anew_before_the_database_has_the_password_that_it_starts_with() -> None:
+def test_no_pod_is_recreated_before_the_database_has_the_password_that_it_starts_with() -> None:
     """PostgreSQL may refuse the change; one replica after the other would be lost."""
     marked = [LEADER.but(flagged=True), REPLICA.but(flagged=True)]
     assert any(

@@ -1,4 +1,4 @@
-"""What an operator may not see holds back what needs it, and nothing else."""
+"""A missing read permission blocks only the concerns that need it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def test_nothing_is_planned_without_a_look_at_members_and_data(kind: str) -> Non
     seen = replace(observed([LEADER, REPLICA]), unread={kind: WHY})
     made = without_rights(seen)
     assert made is not None
-    assert lines(made) == [f"everything is held back: {kind} objects cannot be seen: {WHY}"]
+    assert lines(made) == [f"everything is held back: {kind} objects cannot be read: {WHY}"]
 
 
 def test_a_deletion_waits_for_the_same_rights() -> None:
@@ -37,7 +37,7 @@ def test_event_streams_that_may_not_be_seen_are_a_named_gap() -> None:
     world = make_cluster([LEADER, REPLICA], spec=STREAMS)
     made = plan_cluster(replace(world, observed=replace(world.observed, unread={"FabricEventStream": WHY})))
     assert lines(made, "event streams") == [
-        f"spec.streams is held back: FabricEventStream objects cannot be seen: {WHY}"
+        f"spec.streams is held back: FabricEventStream objects cannot be read: {WHY}"
     ]
     assert [section.concern for section in made.sections if section.blocked] == ["event streams"]
     without = make_cluster([LEADER, REPLICA])

@@ -64,7 +64,7 @@ def test_the_yes_comes_when_the_database_has_the_verifier() -> None:
         ),
         (replace(ANN, created="2026-03-02T10:59:00Z"), "the request is too old; ask again"),
         (replace(ANN, created=""), "the request is too old; ask again"),
-        (replace(ANN, user="a\0"), "such a user name is no role name"),
+        (replace(ANN, user="a\0"), "the user name is not a valid role name"),
     ],
     ids=str,
 )
@@ -75,10 +75,10 @@ def test_a_no_says_why(asked: PendingLogin, why: str) -> None:
 def test_of_two_requests_the_newer_counts() -> None:
     first, second = answers(replace(ANN, request="r2", resource_version="10"), ANN)
     assert first.startswith("let role/login:ann log in")
-    assert second.endswith("(a newer request of the same user counts)")
+    assert second.endswith("(superseded by a newer request from the same user)")
 
 
-def test_who_left_the_team_is_no_admin_any_more() -> None:
+def test_leaving_the_team_revokes_admin() -> None:
     former = RoleFacts(
         "login:ann", frozenset({"LOGIN", "SUPERUSER"}), member_of=(Membership("admin"), Membership("own"))
     )

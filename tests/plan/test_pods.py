@@ -1,4 +1,4 @@
-"""How the StatefulSet is written: in place, or anew with its pods orphaned, and never with a pod ended."""
+"""How the StatefulSet is written: in place, or replaced with its pods orphaned, and never with a pod ended."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ def test_missing_is_made() -> None:
 
 def test_changed_is_written_in_place() -> None:
     assert pods(spec={"tolerations": [{"key": "a", "operator": "Exists"}]}, was={}) == [
-        "apply StatefulSet/acid-demo (what is wanted changed)"
+        "apply StatefulSet/acid-demo (the desired state changed)"
     ]
 
 
-def test_edited_by_somebody_comes_back() -> None:
+def test_an_external_edit_is_reverted() -> None:
     assert pods(edited=["StatefulSet/acid-demo"]) == [
-        "apply StatefulSet/acid-demo (somebody changed a field that pgherd owns)"
+        "apply StatefulSet/acid-demo (a field that pgherd owns was changed externally)"
     ]
 
 
@@ -51,7 +51,7 @@ def test_edited_by_somebody_comes_back() -> None:
 def test_what_kubernetes_does_not_change_in_place(around: dict[str, Any], field: str) -> None:
     made = plan([LEADER, REPLICA], **around)
     assert lines(made, "pods") == [
-        f"delete StatefulSet/acid-demo, its pods go on ({field} changed, which Kubernetes allows only for a new "
+        f"delete StatefulSet/acid-demo, its pods keep running ({field} changed, which Kubernetes allows only for a new "
         "StatefulSet)",
         WAIT,
     ]
@@ -62,7 +62,7 @@ def test_what_kubernetes_does_not_change_in_place(around: dict[str, Any], field:
 
 def test_sizes_are_compared_as_numbers() -> None:
     assert pods(spec={"volume": {"size": "1Ti"}}, was={"volume": {"size": "1024Gi"}}) == [
-        "apply StatefulSet/acid-demo (what is wanted changed)"
+        "apply StatefulSet/acid-demo (the desired state changed)"
     ]
 
 

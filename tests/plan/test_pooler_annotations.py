@@ -63,7 +63,7 @@ def test_another_change_takes_the_annotations_along() -> None:
 
 
 def test_an_annotation_that_is_no_longer_wanted_goes() -> None:
-    """Of its pods too, and those of others stay."""
+    """It is removed from the pods too, and foreign annotations stay."""
     first = make_cluster([LEADER], spec={**POOLED, "podAnnotations": {"stage": "test"}}, was=POOLED, extra=[pod()])
     world = World(first.observed, first.postgresql, first.config, first.now)
     for step in plan_cluster(first).effects:

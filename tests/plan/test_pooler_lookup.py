@@ -41,7 +41,7 @@ def catalogs(contents: dict[str, Contents | Unknown], *roles: str) -> Catalogs:
 
 
 def install(database: str, problem: str, *, anew: bool = False) -> InstallLookup:
-    reason = f"{problem}; poolers ask for passwords with it"
+    reason = f"{problem}; poolers need it to look up passwords"
     return InstallLookup(reason=reason, database=database, schema="pooler", role="pooler", anew=anew)
 
 
@@ -86,11 +86,11 @@ def test_installed_where_it_is_missing_and_left_alone_where_it_is() -> None:
 @pytest.mark.parametrize(
     ("found", "problem"),
     [
-        (replace(FUNCTION, source="SELECT 1"), "the function is another than this version's"),
-        (replace(FUNCTION, language="plpgsql"), "the function is another than this version's"),
-        (replace(FUNCTION, settings=()), "the function is another than this version's"),
-        (replace(FUNCTION, definer=False), "the function is another than this version's"),
-        (replace(FUNCTION, public=True), "everybody may call the function"),
+        (replace(FUNCTION, source="SELECT 1"), "the function differs from this release's definition"),
+        (replace(FUNCTION, language="plpgsql"), "the function differs from this release's definition"),
+        (replace(FUNCTION, settings=()), "the function differs from this release's definition"),
+        (replace(FUNCTION, definer=False), "the function differs from this release's definition"),
+        (replace(FUNCTION, public=True), "PUBLIC may call the function"),
         (replace(FUNCTION, callable=False), "the pooler's role may not call the function"),
     ],
 )
@@ -102,7 +102,7 @@ def test_one_that_differs_is_replaced(found: FunctionFacts, problem: str) -> Non
 @pytest.mark.parametrize("found", [replace(FUNCTION, trusted=False), replace(FUNCTION, signature="other -> text")])
 def test_one_that_is_not_the_operators_is_dropped_first(found: FunctionFacts) -> None:
     contents: dict[str, Contents | Unknown] = {"a": Contents(LookupFacts(True, found))}
-    problem = "a function of this name is there and is not the operator's"
+    problem = "the existing function with this name is not the operator's"
     assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem, anew=True)]
 
 
@@ -112,7 +112,7 @@ def test_schema_that_the_role_may_not_use() -> None:
     assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem)]
 
 
-def test_database_that_lets_nobody_in_holds_back_only_itself() -> None:
+def test_database_that_refuses_connections_holds_back_only_itself() -> None:
     contents: dict[str, Contents | Unknown] = {"a": Unknown("no route"), "b": Contents(LookupFacts())}
     assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [
         Blocked("the poolers' lookup function in database/a", "no route", read_again=True),

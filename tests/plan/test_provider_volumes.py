@@ -1,4 +1,4 @@
-"""When AWS is asked to change a volume, and when nobody asks."""
+"""When AWS is asked to change a volume, and when it is not."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def steps(volume: dict[str, Any], *claims: dict[str, Any], mode: str = "mixed") 
 
 
 def test_each_members_volume_is_adjusted_once() -> None:
-    because = "(spec.volume says so)"
+    because = "(it does not match spec.volume)"
     assert steps(FAST, claim(0, "5Gi"), claim(1, "5Gi", volume=SHOWN), claim(2, "5Gi")) == [
         f"adjust the volume of PersistentVolumeClaim/pgdata-acid-demo-0 ({SHOWN}) {because}"
     ]
@@ -40,7 +40,7 @@ def test_each_members_volume_is_adjusted_once() -> None:
 
 def test_aws_is_left_to_work_for_half_a_minute() -> None:
     assert steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:59:50+00:00")) == [
-        "wait (AWS works on the volume of pgdata-acid-demo-0)"
+        "wait (AWS is modifying the volume of pgdata-acid-demo-0)"
     ]
     assert len(steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:59:20+00:00"))) == 1
 
@@ -48,8 +48,10 @@ def test_aws_is_left_to_work_for_half_a_minute() -> None:
 def test_a_change_waits_while_aws_optimizes_the_volume() -> None:
     wait, held = steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:51:00+00:00 later"))
     assert held.startswith(f"adjust the volume of PersistentVolumeClaim/pgdata-acid-demo-0 ({SHOWN}) is held back: AWS")
-    assert wait == "wait (AWS works on the volume of pgdata-acid-demo-0)"
-    assert steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:49:00+00:00 later"))[0].endswith("says so)")
+    assert wait == "wait (AWS is modifying the volume of pgdata-acid-demo-0)"
+    assert steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:49:00+00:00 later"))[0].endswith(
+        "does not match spec.volume)"
+    )
 
 
 @pytest.mark.parametrize("volume", [{"size": "9Gi"}, {"size": "9Gi", "iops": 2999}])
@@ -58,7 +60,7 @@ def test_the_size_alone_is_left_to_the_claim(volume: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("mode", ["pvc", "off"])
-def test_nobody_asks_aws_in_other_modes(mode: str) -> None:
+def test_aws_is_not_called_in_other_modes(mode: str) -> None:
     assert steps(FAST, claim(0, "5Gi"), mode=mode) == []
 
 

@@ -50,7 +50,7 @@ def test_tables_of_one_application_and_database_are_merged() -> None:
     assert {name for found in (wanted_publications(ctx) or {}).values() for name in found} == set(stream_slots(ctx))
 
 
-def test_nobody_asks_without_the_crd_or_without_streams() -> None:
+def test_publications_are_not_read_without_the_crd_or_without_streams() -> None:
     assert wanted_publications(streams(stream(), installed=False)) is None
     assert wanted_publications(streams()) is None
     assert wanted_publications(streams(left=True)) == {}
@@ -73,7 +73,7 @@ def test_one_as_wanted_is_left_alone() -> None:
 
 def test_other_tables_or_kinds_of_change_are_put_right() -> None:
     expected = AlterPublication(
-        reason="it publishes something else than spec.streams says",
+        reason="it does not match spec.streams",
         database="foo",
         name=NAME,
         tables=(("public", "orders"),),
@@ -84,7 +84,7 @@ def test_other_tables_or_kinds_of_change_are_put_right() -> None:
 
 def test_one_without_its_stream_is_dropped() -> None:
     found = Contents(None, {"fes_foo_gone": PublicationFacts(ORDERS, BOTH), NAME: PublicationFacts(ORDERS, BOTH)})
-    dropped = DropPublication(reason="spec.streams does not ask for it any more", database="foo", name="fes_foo_gone")
+    dropped = DropPublication(reason="spec.streams no longer needs it", database="foo", name="fes_foo_gone")
     assert list(publication_changes(WANTED, catalogs(foo=found))) == [dropped]
     assert len(list(publication_changes({}, catalogs(foo=found)))) == 2
 
@@ -102,7 +102,7 @@ SLOT = {NAME: {"database": "foo", "plugin": "pgoutput", "type": "logical"}}
 
 
 def slots(seen: Catalogs | Unknown, *, installed: bool = True, **around: Any) -> Any:
-    """What the plan tells Patroni about slots; None when nothing."""
+    """The slots in the patch for Patroni; None if there are none."""
     world = make_cluster([LEADER], spec={"streams": [stream()], **around.pop("spec", {})}, was={}, **around)
     ctx = replace(world.context, event_streams_installed=installed)
     made = plan_cluster(replace(world, context=ctx, observed=replace(world.observed, catalogs=seen)))
@@ -120,7 +120,7 @@ def test_slot_comes_after_its_publication() -> None:
     assert slots(NOT_ASKED) == SLOT, "everything was as wanted at the last look"
 
 
-def test_slot_that_nobody_would_read_is_not_made() -> None:
+def test_slot_without_a_consumer_is_not_made() -> None:
     there = catalogs(foo=Contents(None, {NAME: PublicationFacts(ORDERS, BOTH)}))
     assert slots(there, installed=False) is None
     assert slots(NOT_ASKED, options={"enable_database_access": False}) is None

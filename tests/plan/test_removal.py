@@ -1,4 +1,4 @@
-"""What counts as gone from the manifest, and in which order it goes. ``tests/postgres/test_access.py`` does it."""
+"""Removal of roles and databases, and its order. ``tests/postgres/test_access.py`` executes the steps."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_roles_are_dropped_after_the_database_that_goes() -> None:
     there = Catalogs(180000, {"app": login, "shop_owner": owner}, {"shop": DatabaseFacts("shop", "shop_owner")})
     context = replace(cluster.context, declared=DECLARED)
     seen = replace(cluster, context=context, observed=replace(cluster.observed, catalogs=there))
-    reason = "it left the manifest, and spec.removal says drop"
+    reason = "it was removed from the manifest, and spec.removal says drop"
     assert [(step.describe(), step.reason) for step in plan_removal(seen)] == [  # type: ignore[union-attr]
         ("drop database/shop with all its data", f"{reason}, and destroyDataOf names it"),
         ("alter role/app: NOLOGIN", reason),
@@ -61,7 +61,7 @@ def test_roles_are_dropped_after_the_database_that_goes() -> None:
 
 
 def removed(**facts: Any) -> list[str]:
-    """What happens to a role of the record that no manifest names, when the context has these ``facts``."""
+    """The steps for a role of the record that no manifest names, when the context has these ``facts``."""
     cluster = make_cluster([LEADER], spec=DROP)
     there = Catalogs(180000, {"app": RoleFacts("app", frozenset({"LOGIN"}))}, {})
     context = replace(cluster.context, declared=Declared(roles=frozenset({"app"})), **facts)
@@ -76,7 +76,7 @@ def removed(**facts: Any) -> list[str]:
         ({"teams": Teams(doubts=("the Teams API does not answer",))}, "the Teams API does not answer"),
     ],
 )
-def test_no_role_goes_while_nobody_knows_who_else_wants_it(facts: dict[str, Any], why: str) -> None:
+def test_no_role_goes_while_its_other_sources_are_unknown(facts: dict[str, Any], why: str) -> None:
     assert removed() == ["alter role/app: NOLOGIN"]
     assert removed(**facts) == [f"remove roles that left the manifest is held back: {why}"]
 

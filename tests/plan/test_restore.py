@@ -1,4 +1,4 @@
-"""A cluster that returns to a moment in place: what begins it, and how its steps are seen. It is noon (``NOW``)."""
+"""A cluster that is restored in place: what begins it, and how its steps are seen. It is noon (``NOW``)."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_without_a_server_that_starts_the_member_with_the_last_rows_restores() -
     ]
     written, started = steps([ends(DOWN, "1"), ends(DOWN, "2")], begun(FIND))
     assert "Running" in written
-    assert started.startswith(f"restore the data of {MOMENT} in acid-demo-1, beside the present ones (")
+    assert started.startswith(f"restore the data of {MOMENT} in acid-demo-1, next to the current data (")
     assert not any("restore the data" in line for line in steps([ends(DOWN, "1"), DOWN], begun(FIND)))
     assert any("Pending" in line for line in steps([REPLICA.but(state="starting")]))
 
@@ -65,12 +65,12 @@ def ends(member: One, wal: str) -> One:
 def test_without_a_container_that_runs_the_way_to_a_new_cluster_is_named() -> None:
     (written,) = steps([CRASHING.but(tags={"start_failed": "no such library"})])
     assert "Failed" in written
-    assert "Cure: pgherd restore acid-demo --at" in written
+    assert "To fix: pgherd restore acid-demo --at" in written
 
 
 def prepared(member: One, identifier: str = "8") -> One:
     """It has reported that the data of the moment are ready."""
-    report = {"operation": NAME, "phase": "ready", "message": "the data are ready"}
+    report = {"operation": NAME, "phase": "ready", "message": "the data is ready"}
     kept = {"version": "18", "identifier": identifier}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report), "pgherd.io/former-data": json.dumps(kept)})
 
@@ -83,7 +83,7 @@ def test_the_restored_data_lead_once_the_store_names_them() -> None:
     status["steps"][2]["before"] = {"member": ZERO, "version": "18", "identifier": "8"}
     assert any("return to the data" in line for line in steps([prepared(DOWN), DOWN], status))
     (written,) = steps([prepared(LEADER, "7"), DOWN], status)
-    assert written.endswith(f"(the data of {MOMENT} serve; acid-demo-1 copies them)")
+    assert written.endswith(f"(restored to {MOMENT}; acid-demo-1 is copying the data)")
     (written,) = steps([prepared(LEADER, "7"), REPLICA], status)
     assert "Succeeded" in written
 
@@ -91,7 +91,7 @@ def test_the_restored_data_lead_once_the_store_names_them() -> None:
 def test_a_primary_that_runs_again_keeps_its_data() -> None:
     (written,) = steps([prepared(REPLICA), LEADER], begun(FIND, ALONE))
     assert "Failed" in written
-    assert "acid-demo-1 takes writes again, so nothing was exchanged" in written
+    assert "acid-demo-1 accepts writes again, so its data was not replaced" in written
 
 
 def test_a_member_that_does_not_answer_ends_the_restore() -> None:
@@ -107,23 +107,23 @@ def test_a_spare_does_not_return_but_is_removed() -> None:
     spare = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7", "spare": "true"})}
     members = [REPLICA.but(annotations=spare), LEADER.but(annotations=KEPT)]
     returning = lines(plan(members, extra=[operation("Revert", NAME)]), "operations")
-    assert any("acid-demo-1 returns to its former data" in line for line in returning)
+    assert any("acid-demo-1 is rolling back to its previous data" in line for line in returning)
     (written,) = lines(plan([REPLICA.but(annotations=spare), LEADER], extra=[operation("Revert", NAME)]), "operations")
-    assert "no member keeps former data" in written
+    assert "no member keeps previous data" in written
     assert any("acid-demo-0" in line for line in lines(plan(members, extra=[operation("Confirm", NAME)]), "operations"))
 
 
 def test_the_primary_restores_beside_the_data_that_serve() -> None:
     written, started = steps([LEADER, REPLICA])
     assert "Running" in written
-    assert started.startswith(f"restore the data of {MOMENT} in {ZERO}, beside the present ones, and exchange them")
+    assert started.startswith(f"restore the data of {MOMENT} in {ZERO}, next to the current data, then swap them")
 
 
 @pytest.mark.parametrize(
     ("members", "around", "refusal"),
     [
-        ([LEADER], {"at": "10:00"}, "no time with a zone"),
-        ([LEADER, REPLICA.but(annotations=KEPT)], {}, "keeps former data"),
+        ([LEADER], {"at": "10:00"}, "a time with a time zone"),
+        ([LEADER, REPLICA.but(annotations=KEPT)], {}, "keeps previous data"),
         ([LEADER], {"spec": {"standby": {"standby_host": "there"}}}, "a standby cluster has the data of its source"),
     ],
 )
@@ -147,19 +147,19 @@ def test_what_cannot_be_done_is_refused_before_it_begins(
     ],
 )
 def test_how_far_it_is_stands_on_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
-    assert f"it is {expected} " in steps(members, status)[0]
+    assert f"set the phase to {expected} " in steps(members, status)[0]
 
 
-def test_it_is_not_done_again_when_the_pod_that_restored_is_made_anew() -> None:
+def test_it_is_not_done_again_when_the_pod_that_restored_is_recreated() -> None:
     """With the pod goes what it said. That it keeps the former data is told by the next one."""
     status = begun(FIRST, SECOND, since="11:40:00")
     (written,) = steps([LEADER.but(annotations=KEPT), CRASHING], status)
-    assert written.endswith("(the data of that moment serve; acid-demo-1 copies them)")
+    assert written.endswith("(the cluster runs on the restored data; acid-demo-1 is copying the data)")
     assert "Succeeded" in steps([LEADER.but(annotations=KEPT), REPLICA], status)[0]
 
 
 def test_the_pause_ends_when_the_member_is_lost_that_was_exchanging() -> None:
-    """The others have every committed row; without an end of the pause nobody would ever lead."""
+    """The others have every committed row; none is promoted while Patroni is paused."""
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
     assert steps([lost, REPLICA], begun(FIRST, SECOND, since="11:40:00"), paused=True)[0].startswith(
         "patch dynamic configuration (pause)"

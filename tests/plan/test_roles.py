@@ -1,4 +1,4 @@
-"""The role map, and what it asks of the catalogues."""
+"""The role map, and what it asks of the catalogs."""
 
 from __future__ import annotations
 
@@ -221,7 +221,7 @@ def test_missing_flags_are_added_and_only_denied_ones_removed() -> None:
     assert step.password is None
 
 
-def test_a_group_role_keeps_the_login_that_somebody_gave() -> None:
+def test_a_group_role_keeps_the_login_that_a_user_gave() -> None:
     group = WantedRole(name="foo", origin=RoleOrigin.MANIFEST)
     assert list(role_changes(one(group), catalogs(FOO_THERE))) == []
 
@@ -229,7 +229,10 @@ def test_a_group_role_keeps_the_login_that_somebody_gave() -> None:
 def test_administrator() -> None:
     wanted = one(replace(FOO, admin="admin"))
     grant = GrantMembership(
-        reason="members of admin may pass foo on (enable_admin_role_for_users)", role="admin", group="foo", admin=True
+        reason="members of admin may grant foo to others (enable_admin_role_for_users)",
+        role="admin",
+        group="foo",
+        admin=True,
     )
     assert list(role_changes(wanted, catalogs(FOO_THERE, ADMIN))) == [grant]
     plain = replace(ADMIN, member_of=(Membership("foo"),))
@@ -248,7 +251,7 @@ def test_membership_unties_a_circle_first() -> None:
     around = replace(ADMIN, member_of=(Membership("foo", admin=True),))
     assert list(role_changes(wanted, catalogs(FOO_THERE, around))) == [
         RevokeMembership(
-            reason="foo is to be a member of admin, and both at once is a circle", role="admin", group="foo"
+            reason="foo must be a member of admin, and memberships cannot be circular", role="admin", group="foo"
         ),
         GrantMembership(
             reason="foo owns a database, and additional_owner_roles names admin", role="foo", group="admin"
@@ -270,9 +273,9 @@ def test_longer_circles_are_not_tried() -> None:
 
 
 def test_membership_in_what_does_not_exist_is_reported() -> None:
-    wanted = one(replace(FOO, member_of=("nobody",)))
+    wanted = one(replace(FOO, member_of=("ghost",)))
     assert list(role_changes(wanted, catalogs(FOO_THERE))) == [
-        Blocked("make role/foo member of role/nobody", "role nobody does not exist", read_again=True)
+        Blocked("make role/foo member of role/ghost", "role ghost does not exist", read_again=True)
     ]
 
 

@@ -1,4 +1,4 @@
-"""Which pod is made anew next, and what it waits for."""
+"""Which pod is recreated next, and what it waits for."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from plan.worlds import (
     plan,
 )
 
-GO_ON = "wait (the rolling update goes on when all members are well)"
+GO_ON = "wait (the rolling update continues when all members are healthy)"
 OLD = {"template": FORMER}
 
 
@@ -40,7 +40,7 @@ def rolling(*members: One, **around: Any) -> list[str]:
     return lines(plan(members, **around), *MEMBERS)
 
 
-def test_a_pod_that_is_made_anew_later_tells_what_changed() -> None:
+def test_a_pod_that_is_recreated_later_tells_what_changed() -> None:
     """The StatefulSet keeps it while pods of the former template are left."""
     before, after = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))
     first = make_cluster([LEADER, REPLICA], spec=after, was=before)
@@ -68,12 +68,12 @@ def test_replicas_first_by_ordinal() -> None:
 def test_leader_last_and_only_after_handing_over() -> None:
     assert rolling(LEADER.but(**OLD), REPLICA, REPLICA.but(lag=16)) == [
         "switch over from acid-demo-0 to acid-demo-1 "
-        "(acid-demo-0 leads and has to be recreated: the pod template changed)",
+        "(acid-demo-0 is the leader and must be recreated: the pod template changed)",
         GO_ON,
     ]
 
 
-def test_former_leader_is_made_anew_as_a_replica() -> None:
+def test_former_leader_is_recreated_as_a_replica() -> None:
     assert rolling(REPLICA.but(**OLD), LEADER) == ["recreate Pod/acid-demo-0 (the pod template changed)", GO_ON]
 
 
@@ -98,12 +98,12 @@ def test_the_only_standby_of_a_strict_cluster_costs_all_writes_meanwhile() -> No
 
 
 def test_a_synchronous_standby_is_the_last_of_the_replicas() -> None:
-    """Another one takes its place while it is away; that one has been made anew by then."""
+    """Another one takes its place while it is down; that one has been recreated by then."""
     members = (LEADER.but(**OLD), SYNC.but(**OLD), REPLICA.but(**OLD))
     assert rolling(*members, **STRICT)[0].startswith("recreate Pod/acid-demo-2 ")
 
 
-def test_one_member_is_made_anew_in_place() -> None:
+def test_one_member_is_recreated_in_place() -> None:
     made = plan([LEADER.but(**OLD)])
     assert lines(made, *MEMBERS) == ["recreate Pod/acid-demo-0 (the pod template changed)", GO_ON]
     assert [str(step.impact) for step in made.effects] == ["restart of the primary"]
@@ -135,7 +135,7 @@ def test_no_healthy_copy_goes_while_another_one_is_not_well(other: One, why: str
         assert rolling(LEADER.but(**OLD), REPLICA.but(**OLD), REPLICA)[0] == what
 
 
-def test_a_sick_leader_keeps_the_only_healthy_copy() -> None:
+def test_an_unhealthy_leader_keeps_the_only_healthy_copy() -> None:
     """Even when the leader is outdated too: it may hold rows that the replica has not."""
     assert rolling(LEADER.but(state="starting", **OLD), REPLICA.but(**OLD)) == [
         GO_ON,
@@ -143,8 +143,8 @@ def test_a_sick_leader_keeps_the_only_healthy_copy() -> None:
     ]
     assert rolling(LEADER.but(state="starting", **OLD), REPLICA) == [
         GO_ON,
-        "recreate Pod/acid-demo-0 (the pod template changed) is held back: acid-demo-0 leads and is not healthy; "
-        "Patroni brings it back or lets another one take over",
+        "recreate Pod/acid-demo-0 (the pod template changed) is held back: acid-demo-0 is the leader and is "
+        "not healthy; waiting for Patroni to recover it or fail over",
     ]
 
 
@@ -155,7 +155,7 @@ def test_without_a_leader_no_healthy_copy_goes() -> None:
     ]
 
 
-def test_a_stuck_roll_is_mended_by_a_corrected_template() -> None:
+def test_a_stuck_roll_is_repaired_by_a_corrected_template() -> None:
     """The replica that came up broken is outdated again, and goes although it is not healthy."""
     broken = CRASHING.but(**OLD)
     assert rolling(LEADER, broken) == ["recreate Pod/acid-demo-1 (the pod template changed)", GO_ON]
@@ -173,7 +173,7 @@ def test_unknown_patroni_spares_whatever_runs() -> None:
         "recreate Pod/acid-demo-0 (the pod template changed) is held back: "
         "the state of the members is unknown (no route to host)",
     ]
-    # A pod that certainly does not run may go, before those that nobody knows about.
+    # A pod that certainly does not run may go, before those in an unknown state.
     assert rolling(LEADER.but(**OLD), CRASHING.but(**OLD), patroni="no route to host") == [
         "recreate Pod/acid-demo-1 (the pod template changed)",
         GO_ON,
@@ -192,15 +192,15 @@ def test_paused_patroni_would_not_start_postgresql_again() -> None:
     assert rolling(LEADER, REPLICA.but(**OLD), paused=True) == [
         GO_ON,
         "recreate Pod/acid-demo-1 (the pod template changed) is held back: "
-        "Patroni is paused and would not start PostgreSQL again; patronictl resume ends that",
+        "Patroni is paused and would not start PostgreSQL again; run patronictl resume",
     ]
     assert effects(plan([LEADER, CRASHING.but(**OLD)], paused=True)) == ["recreate Pod/acid-demo-1"]
 
 
-def test_nobody_may_take_over() -> None:
+def test_no_member_may_take_over() -> None:
     assert rolling(LEADER.but(**OLD), REPLICA.but(tags={"nofailover": True})) == [
         GO_ON,
-        "hand over from acid-demo-0 to recreate it (the pod template changed) is held back: "
+        "switch over from acid-demo-0 to recreate it (the pod template changed) is held back: "
         "no member can take over; acid-demo-1: its tags forbid it",
     ]
 
@@ -246,11 +246,11 @@ def test_pods_of_another_operator_are_taken_as_they_are() -> None:
         {"spec": {"volume": {"size": "6Gi"}}, "was": {}},
         {"edited": ["StatefulSet/acid-demo"]},
     ],
-    ids=["not written", "not seen by its controller", "missing", "about to be replaced", "edited by somebody"],
+    ids=["not written", "not seen by its controller", "missing", "about to be replaced", "edited externally"],
 )
 def test_no_pod_goes_before_its_new_template_is_in_force(around: dict[str, Any]) -> None:
     """It might come back from the old one, or not at all."""
-    waits = ["wait (pods are made anew once the StatefulSet has the new template)"]
+    waits = ["wait (pods are recreated once the StatefulSet has the new template)"]
     assert rolling(LEADER.but(**OLD), REPLICA.but(**OLD), **around) == waits
     assert rolling(LEADER.but(**OLD), CRASHING.but(**OLD), **around) == waits
 
@@ -302,7 +302,7 @@ def test_a_member_that_is_being_removed_is_awaited() -> None:
     ids=["at rest", "rolling update", "StatefulSet missing"],
 )
 def test_a_pod_that_only_bears_the_label_is_no_member(members: list[One], around: dict[str, Any]) -> None:
-    """It is not waited for, marked, made anew or counted: ``cluster-name`` may stand on a pod of an application."""
+    """It is not waited for, marked, recreated or counted: ``cluster-name`` may stand on a pod of an application."""
     labels = {"cluster-name": "acid-demo", "app": "shop"}
     stranger = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shop-7", "labels": labels}}
     assert lines(plan(members, extra=[stranger], **around)) == lines(plan(members, **around))

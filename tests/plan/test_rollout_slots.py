@@ -1,4 +1,4 @@
-"""What no manifest asked for reaches a few clusters at a time, and no more when one does not get well."""
+"""Operator-wide changes reach a few clusters at a time, and stop if one stays unhealthy."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_one_that_does_not_get_well_stops_the_others_and_is_named() -> None:
     assert patient.before(Key("n", "acid-d"), 3) == ""
 
 
-def test_what_a_manifest_asks_for_waits_for_nobody() -> None:
+def test_a_manifest_change_needs_no_slot() -> None:
     assert not cluster("acid-a").is_changing
     assert cluster("acid-a", observedGeneration=1).is_changing
     assert cluster("acid-a", PostgresClusterStatus="Updating").is_changing
@@ -95,10 +95,10 @@ def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
 
 
 def test_a_statefulset_that_has_to_be_replaced_waits_with_its_template() -> None:
-    """What Kubernetes does not change in place comes with the same configuration."""
-    options = {"pod_management_policy": "parallel", "docker_image": "nobody-has-it:1"}
+    """Immutable fields change with the same configuration."""
+    options = {"pod_management_policy": "parallel", "docker_image": "missing-image:1"}
     made = make_cluster([LEADER, REPLICA], options=options, had={})
-    assert effects(plan_cluster(made)) == ["delete StatefulSet/acid-demo, its pods go on"]
+    assert effects(plan_cluster(made)) == ["delete StatefulSet/acid-demo, its pods keep running"]
     waiting = replace(made, observed=replace(made.observed, others_first=FIRST))
     assert effects(plan_cluster(waiting)) == []
 

@@ -39,7 +39,7 @@ def living(spec: dict[str, Any], **options: Any) -> World:
 
 
 def happens(world: World, days: float = 0) -> list[str]:
-    """What the operator does after so many days."""
+    """The operator's steps after so many days."""
     world.now += timedelta(days=days)
     return [step.step.describe() for step in until_settled(world).steps]
 
@@ -51,7 +51,7 @@ def secret(world: World, role: str = "app") -> dict[str, str]:
 
 
 def write(world: World, role: str = "app", **data: str) -> None:
-    """Somebody, or another operator, wrote it."""
+    """A user, or another operator, wrote it."""
     view = world.observed.child("Secret", SECRET.format(role))
     assert isinstance(view, SecretObject)
     changed = {**view.data, **{key: Secret(value) for key, value in data.items()}}
@@ -75,7 +75,7 @@ def test_the_database_lets_a_new_login_in_before_the_secret_names_it() -> None:
     has(world, replace(world.observed.catalogs.roles["app"], settings={"work_mem": "8MB"}))  # type: ignore[union-attr]
     assert happens(world, days=89) == []
     assert happens(world, days=1) == [
-        "draw a new password for login app260531 of role/app",
+        "generate a password for login app260531 of role/app",
         "create role/app260531 LOGIN with a password",
         "make role/app260531 member of role/app",
         "set work_mem of role/app260531 to 8MB",
@@ -88,17 +88,17 @@ def test_the_database_lets_a_new_login_in_before_the_secret_names_it() -> None:
 def test_a_role_that_keeps_its_name_gets_its_password_in_the_database_first() -> None:
     world = living(IN_PLACE)
     assert happens(world, days=91) == [
-        "draw a new password for role/app",
+        "generate a password for role/app",
         "alter role/app: password",
         f"publish the new password of login app on Secret/{APP}",
     ]
 
 
-def test_pods_are_marked_before_and_made_anew_after_the_password_that_they_log_in_with_changed() -> None:
+def test_pods_are_marked_before_and_recreated_after_the_password_that_they_log_in_with_changed() -> None:
     """The reference gives system roles of this list a new name, and locks its pods out (spec lifecycle W-22)."""
     world = living({"usersWithSecretRotation": ["postgres"]})
     assert happens(world, days=91) == [
-        "draw a new password for role/postgres",
+        "generate a password for role/postgres",
         "ask for a rolling update on Pod/acid-demo-0",
         "ask for a rolling update on Pod/acid-demo-1",
         "alter role/postgres: password",
@@ -141,7 +141,7 @@ def test_dates_of_the_former_operator_go_on_and_a_shorter_interval_moves_them() 
     write(world, username="app260101", nextRotation="2026-03-05T09:30:00Z")
     has(world, former("app260101", password_fits=True))
     assert happens(world, days=2) == ["alter role/app260101: password"]  # its verifier is not known here
-    assert happens(world, days=1)[0] == "draw a new password for login app260305 of role/app"
+    assert happens(world, days=1)[0] == "generate a password for login app260305 of role/app"
     write(world, nextRotation="2027-03-05T09:30:00Z")
     assert [step.partition("T12:")[0] for step in happens(world)] == ["set the next rotation to 2026-06-03"]
 
@@ -151,7 +151,7 @@ def test_a_role_that_rotates_no_more_gets_its_own_name_back() -> None:
     write(world, username="app260101", nextRotation="2026-04-01T00:00:00Z")
     has(world, former("app260101"))
     assert happens(world)[-3:] == [
-        "draw a new password for role/app",
+        "generate a password for role/app",
         "alter role/app: password",
         f"publish the new password of login app on Secret/{APP}",
     ]
@@ -170,13 +170,13 @@ def test_former_logins_are_dropped_after_the_retention_and_what_they_own_stays()
         former("app259999"),
     )
     assert happens(world) == [
-        "give what role/app250902 owns in database/postgres to role/app",
-        "give what role/app250902 owns in database/shop to role/app",
+        "reassign objects of role/app250902 in database/postgres to role/app",
+        "reassign objects of role/app250902 in database/shop to role/app",
         "drop role/app250902",
     ]
     assert lines(plan_cluster(world.cluster), "former logins") == [
-        "drop role/app250101 is held back: it has rights or default privileges of its own in database shop; take them "
-        "away there: DROP OWNED"
+        "drop role/app250101 is held back: it has its own privileges or default privileges in database shop; "
+        "revoke them with DROP OWNED"
     ]
 
 
@@ -189,14 +189,11 @@ def test_a_role_that_never_rotated_has_no_former_logins() -> None:
 def test_a_login_whose_name_is_taken_or_too_long_is_not_made() -> None:
     long = "a" * 58
     world = living({"users": {"app": [], "app260601": [], long: []}}, **EVERYBODY)
-    assert [step for step in happens(world, days=91) if "app2606" in step and "draw" in step] == [
-        "draw a new password for login app260601260601 of role/app260601"
+    assert [step for step in happens(world, days=91) if "app2606" in step and "generate" in step] == [
+        "generate a password for login app260601260601 of role/app260601"
     ]
     held = lines(plan_cluster(world.cluster), "rotation")
-    assert (
-        f"rotate role/{long} is held back: {long}260601 is no role name, because it is too long; rotate it in place"
-        in (held)
-    )
+    assert f"rotate role/{long} is held back: {long}260601 is too long for a role name; rotate it in place" in (held)
     assert "rotate role/app is held back: app260601 is the name of another role; rename that one" in held
 
 
@@ -216,8 +213,8 @@ def outcome(world: World) -> str:
     [
         (BY_LOGIN, {}, "Succeeded: new passwords are in the Secrets: app as app260302"),
         ({}, {"role": "owner"}, "Succeeded: new passwords are in the Secrets: owner as owner"),
-        ({}, {}, "Failed: no role of this cluster rotates by itself; name one"),
-        ({}, {"role": "nobody"}, "Failed: there is no role nobody with a Secret"),
+        ({}, {}, "Failed: no role of this cluster has rotation enabled; specify a role"),
+        ({}, {"role": "ghost"}, "Failed: there is no role ghost with a Secret"),
         ({}, {"role": "group"}, "Failed: group does not log in"),
     ],
     ids=str,
@@ -241,7 +238,7 @@ def test_an_operation_that_was_cut_off_begins_the_rotation_again_and_only_once()
     world = living(BY_LOGIN)
     ask(world)
     written, draw = plan_cluster(world.cluster).effects
-    assert written.describe().startswith("write down that it is Running")
+    assert written.describe().startswith("set the phase to Running")
     take_effect(world, written)
     assert [step.describe() for step in plan_cluster(world.cluster).effects] == [draw.describe()]
     take_effect(world, draw)

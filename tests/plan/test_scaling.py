@@ -27,8 +27,8 @@ from plan.worlds import (
     plan,
 )
 
-LESS = "wait (one member less)"
-MOVES = "wait (the leadership moves to a member that stays)"
+LESS = "wait (removing one member)"
+MOVES = "wait (switching over to a member that stays)"
 FIRST = "wait (the number of members changes first)"
 
 
@@ -60,14 +60,17 @@ def test_shrinking_goes_one_by_one() -> None:
 
 
 def test_the_member_removed_last_is_awaited() -> None:
-    waits = ["wait (the member removed last is still there)"]
+    waits = ["wait (the last removed member is still terminating)"]
     assert scaling(LEADER, REPLICA, REPLICA, TERMINATING, to=2, at=3) == (None, waits)
     assert scaling(LEADER, REPLICA, REPLICA, REPLICA, to=2, at=3) == (None, waits)
 
 
 def test_a_healthy_copy_stays_until_there_are_as_many_others_as_are_wanted() -> None:
     """Whoever lost a node for good asks for a member less, and Kubernetes would take the only good replica."""
-    held = "scale from 3 to 2 is held back: acid-demo-2 would go, which is healthy, and acid-demo-1 is not"
+    held = (
+        "scale from 3 to 2 is held back: scaling down would remove healthy member acid-demo-2 while acid-demo-1 "
+        "is unhealthy"
+    )
     assert scaling(LEADER, CRASHING, REPLICA, to=2) == (None, ["wait (healthy copies are kept)", held])
     assert scaling(LEADER, REPLICA, CRASHING, to=2)[0] == 2
     assert scaling(LEADER, CRASHING, REPLICA, to=1)[0] == 2, "the leader is the one that is wanted"
@@ -78,7 +81,7 @@ def test_leadership_moves_to_a_member_that_stays() -> None:
     assert scaling(REPLICA.but(lag=5), REPLICA.but(lag=9), LEADER, to=2) == (
         None,
         [
-            "switch over from acid-demo-2 to acid-demo-0 (acid-demo-2 leads and is about to be removed)",
+            "switch over from acid-demo-2 to acid-demo-0 (acid-demo-2 is the leader and is about to be removed)",
             MOVES,
             FIRST,
         ],
@@ -101,25 +104,25 @@ def test_synchronous_standby_that_stays() -> None:
 
 
 def test_the_last_standby_of_a_cluster_that_must_not_commit_alone_stays() -> None:
-    """All writes would wait for ever."""
+    """All writes would wait forever."""
     strict = {"patroni": {"synchronous_mode": True, "synchronous_mode_strict": True}}
     assert scaling(LEADER, SYNC, to=1, spec=strict, dynamic=strict["patroni"]) == (
         2,
         [
-            "scale from 2 to 1 is held back: all writes would wait for a standby for ever; switch "
+            "scale from 2 to 1 is held back: all writes would wait for a standby forever; switch "
             "synchronous_mode_strict off first"
         ],
     )
     assert scaling(LEADER, SYNC, REPLICA, to=1, spec=strict, dynamic=strict["patroni"])[0] == 2
 
 
-def test_nobody_is_removed_while_the_mode_of_replication_is_not_known() -> None:
+def test_no_member_is_removed_while_the_mode_of_replication_is_not_known() -> None:
     """Patroni told the members, and not its configuration. All writes may wait for the one that would go."""
     cluster = make_cluster([LEADER, SYNC], spec={"numberOfInstances": 1}, was={"numberOfInstances": 2})
     patroni = replace(cluster.observed.patroni, dynamic=Unknown("no answer"))  # type: ignore[type-var]
     made = plan_cluster(replace(cluster, observed=replace(cluster.observed, patroni=patroni)))
     (held,) = lines(made, "pods")
-    assert held == "scale from 2 to 1 is held back: Patroni does not say whether it commits without a standby"
+    assert held == "scale from 2 to 1 is held back: cannot read from Patroni whether synchronous_mode_strict is on"
 
 
 def test_a_patroni_that_calls_all_of_them_running_is_believed() -> None:
@@ -142,12 +145,12 @@ def test_a_patroni_that_calls_all_of_them_running_is_believed() -> None:
     ],
     ids=str,
 )
-def test_nobody_that_stays_can_lead(stays: One, why: str) -> None:
+def test_no_remaining_member_can_lead(stays: One, why: str) -> None:
     assert scaling(stays, LEADER, to=1) == (
         None,
         [
             MOVES,
-            "hand the leadership of acid-demo-1 to a member that stays is held back: "
+            "switch over from acid-demo-1 to a member that stays is held back: "
             f"no member can take over; acid-demo-0: {why}",
         ],
     )
@@ -156,9 +159,9 @@ def test_nobody_that_stays_can_lead(stays: One, why: str) -> None:
 @pytest.mark.parametrize(
     ("members", "patroni", "why", "wait"),
     [
-        ([LEADER, REPLICA], "no answer", "Patroni does not say which member leads", "the leader is not known"),
-        ([CRASHING, CRASHING], "", "Patroni does not say which member leads", "the leader is not known"),
-        ([REPLICA, REPLICA], "", "Patroni does not say which member leads", "the leader is not known"),
+        ([LEADER, REPLICA], "no answer", "Patroni reports no leader", "the leader is not known"),
+        ([CRASHING, CRASHING], "", "Patroni reports no leader", "the leader is not known"),
+        ([REPLICA, REPLICA], "", "Patroni reports no leader", "the leader is not known"),
         (
             [LEADER.but(state="starting"), REPLICA],
             "",
@@ -168,7 +171,7 @@ def test_nobody_that_stays_can_lead(stays: One, why: str) -> None:
     ],
     ids=["no answer", "all down", "no leader", "sick leader"],
 )
-def test_nobody_is_removed_in_doubt(members: list[One], patroni: str, why: str, wait: str) -> None:
+def test_no_member_is_removed_in_doubt(members: list[One], patroni: str, why: str, wait: str) -> None:
     assert scaling(*members, to=1, patroni=patroni) == (
         None,
         [f"wait ({wait})", f"scale from 2 to 1 is held back: {why}"],
@@ -204,9 +207,9 @@ def test_zero_is_a_clear_word(patroni: str) -> None:
 def test_a_missing_statefulset_adopts_all_pods_first() -> None:
     """Made with the wanted number, it would take the leader away in the same moment."""
     made = {"without": ["StatefulSet/acid-demo"]}
-    anew = ["wait (the StatefulSet is made anew before members are removed)"]
-    assert scaling(REPLICA, REPLICA, LEADER, to=1, **made) == (3, anew)
-    assert scaling(ABSENT, LEADER, to=1, **made) == (2, anew)
+    waits = ["wait (the StatefulSet is recreated before members are removed)"]
+    assert scaling(REPLICA, REPLICA, LEADER, to=1, **made) == (3, waits)
+    assert scaling(ABSENT, LEADER, to=1, **made) == (2, waits)
     assert scaling(LEADER, REPLICA, to=3, **made) == (3, [])
 
 
@@ -215,7 +218,7 @@ def test_bounds_of_the_configuration() -> None:
     assert scaling(LEADER, REPLICA, to=1, options={"min_instances": 2}) == (None, [])
 
 
-def test_somebody_scaled_the_statefulset() -> None:
+def test_a_user_scaled_the_statefulset() -> None:
     """kubectl scale takes the field over; it is taken back, downwards with the same care."""
     made = {"edited": ["StatefulSet/acid-demo"], "at": 1}
     assert scaling(LEADER, REPLICA, STARTING, to=1, live=3, **made) == (2, [LESS, FIRST])
@@ -224,7 +227,7 @@ def test_somebody_scaled_the_statefulset() -> None:
 
 
 def test_no_other_copy_goes_in_the_meantime() -> None:
-    """While the cluster shrinks, no healthy pod is made anew; a sick one is."""
+    """While the cluster shrinks, no healthy pod is recreated; a sick one is."""
     old = REPLICA.but(template=FORMER)
     assert scaling(LEADER, old, REPLICA, to=2) == (2, [LESS, FIRST])
     told = scaling(old, LEADER.but(state="starting"), old, to=2)[1]

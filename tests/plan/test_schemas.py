@@ -125,11 +125,11 @@ def test_a_new_database_gets_everything_in_the_same_pass() -> None:
         "create schema s in database/d, owner d_owner "
         "(it does not exist, and spec.preparedDatabases.d.schemas needs it)",
         "grant on schema s of database/d: USAGE to d_reader, USAGE to d_writer "
-        "(spec.preparedDatabases.d.schemas lets them in)",
-        "share what d_owner makes in database/d with d_reader, d_writer "
-        "(spec.preparedDatabases.d says who reads and writes what d_owner makes)",
-        "share what d_owner makes in schema s of database/d with d_reader, d_writer "
-        "(spec.preparedDatabases.d says who reads and writes what d_owner makes)",
+        "(spec.preparedDatabases.d.schemas grants them access)",
+        "share objects that d_owner creates in database/d with d_reader, d_writer "
+        "(spec.preparedDatabases.d defines default privileges for objects of d_owner)",
+        "share objects that d_owner creates in schema s of database/d with d_reader, d_writer "
+        "(spec.preparedDatabases.d defines default privileges for objects of d_owner)",
     ]
 
 
@@ -139,8 +139,8 @@ def test_nothing_to_do() -> None:
 
 def test_more_rights_than_wanted_are_left_alone() -> None:
     there = complete()
-    more = SchemaFacts("d_owner", there.schemas["s"].granted | {("somebody", "CREATE")})
-    assert changes(replace(there, schemas={"s": more, "theirs": SchemaFacts("somebody")})) == []
+    more = SchemaFacts("d_owner", there.schemas["s"].granted | {("stranger", "CREATE")})
+    assert changes(replace(there, schemas={"s": more, "theirs": SchemaFacts("stranger")})) == []
 
 
 def test_a_role_that_waits_for_its_secret_holds_nothing_back() -> None:
@@ -154,8 +154,8 @@ def test_a_lost_default_privilege_is_given_again() -> None:
     creator = Creator("d_owner", "s")
     left = frozenset(one for one in there.defaults[creator] if one.role != "d_writer")
     assert changes(replace(there, defaults={**there.defaults, creator: left})) == [
-        "share what d_owner makes in schema s of database/d with d_writer "
-        "(spec.preparedDatabases.d says who reads and writes what d_owner makes)"
+        "share objects that d_owner creates in schema s of database/d with d_writer "
+        "(spec.preparedDatabases.d defines default privileges for objects of d_owner)"
     ]
 
 
@@ -177,7 +177,7 @@ def test_a_database_that_cannot_be_read_is_named() -> None:
         (None, ["create extension e in schema s of database/d (it does not exist, and {} names it)"]),
         (
             ExtensionFacts("s", "1.0", "1.1"),
-            ["update extension e of database/d to 1.1 (it has version 1.0, and the server's programs are newer)"],
+            ["update extension e of database/d to 1.1 (it has version 1.0, and the server has a newer one)"],
         ),
         (
             ExtensionFacts("public", "1.0", "1.0", relocatable=True),
@@ -185,7 +185,7 @@ def test_a_database_that_cannot_be_read_is_named() -> None:
         ),
         (
             ExtensionFacts("public", "1.0", "1.0"),
-            ["{} is held back: it is in schema public and cannot be moved; write public, or create it anew"],
+            ["{} is held back: it is in schema public and cannot be moved; specify public, or recreate it"],
         ),
     ],
 )
@@ -197,7 +197,7 @@ def test_extensions(existing: ExtensionFacts | None, expected: list[str]) -> Non
     ]
 
 
-def test_an_extension_for_a_schema_that_nobody_makes() -> None:
+def test_an_extension_for_a_missing_schema() -> None:
     told = changes(complete(), {"d": {**MINIMAL["d"], "extensions": {"e": "nowhere"}}})
     assert told == [
         "spec.preparedDatabases.d.extensions.e is held back: database d has no schema nowhere; add it to schemas"

@@ -71,17 +71,17 @@ def test_a_secret_of_another_cluster_is_left_alone_and_holds_back_its_role_only(
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[claimed("other/acid-demo")])
     assert effects(made) == [f"create {APP}"]
     assert lines(made, "roles") == [
-        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; name the role "
-        "otherwise, or, if cluster other/acid-demo is gone, remove the annotation pgherd.io/cluster of the Secret"
+        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; rename the "
+        "role or, if cluster other/acid-demo no longer exists, remove the annotation pgherd.io/cluster from the Secret"
     ]
 
 
 @pytest.mark.parametrize(
     ("labels", "expected"),
     [
-        ({}, [f"apply {SHOP} (what is wanted changed)"]),
-        ({"cluster-name": "acid-demo"}, [f"apply {SHOP} (what is wanted changed)"]),
-        ({"app": "shop"}, [f"apply {SHOP} (what is wanted changed)"]),
+        ({}, [f"apply {SHOP} (the desired state changed)"]),
+        ({"cluster-name": "acid-demo"}, [f"apply {SHOP} (the desired state changed)"]),
+        ({"app": "shop"}, [f"apply {SHOP} (the desired state changed)"]),
         ({"cluster-name": "acid-other"}, []),
     ],
     ids=str,
@@ -155,7 +155,7 @@ def test_the_former_secret_follows_the_present_one() -> None:
     around: dict[str, Any] = {"spec": {"users": {"app": []}}, "options": RENAMED}
     made = plan([LEADER], **around, extra=[former("app")])
     (step,) = [step for step in made.steps if isinstance(step, PatchObject) and step.kind == "Secret"]
-    assert step.describe() == f"copy the present login on {APP}"
+    assert step.describe() == f"copy the current login on {APP}"
     data = {key: getattr(value, "reveal", lambda value=value: value)() for key, value in step.patch["data"].items()}
     assert {key: base64.b64decode(value).decode() for key, value in data.items()} == {
         "username": "app",
@@ -199,7 +199,7 @@ def test_no_secret_elsewhere_names_a_password_of_another_role() -> None:
 
 
 def end(seen: Observed, **options: Any) -> tuple[list[str], str]:
-    """What is deleted of the Secrets, and the last word; nothing else of the cluster is there any more."""
+    """The deleted Secrets and the final message; nothing else of the cluster remains."""
     seen = replace(seen, instances=(), children={"Secret": seen.children.get("Secret", {})})
     config = configuration(**options)
     told: list[str] = []
@@ -239,7 +239,7 @@ def test_a_secret_elsewhere_goes_with_its_cluster() -> None:
             "no annotation pgherd.io/cluster says that it belongs to this cluster",
         ),
     ],
-    ids=["of another", "of nobody"],
+    ids=["of another", "without owner"],
 )
 def test_a_secret_elsewhere_that_is_not_certainly_ours_stays(theirs: Mapping[str, Any], why: str) -> None:
     seen = observed(
@@ -323,16 +323,16 @@ def test_a_secret_without_a_password_holds_back_its_role_only(password: str | No
     assert effects(made, "pods") == ["apply StatefulSet/acid-demo"]
     assert other_roles(lines(made, "roles")) == [
         "create role/fine LOGIN with a password (it does not exist, and spec.users names it)",
-        f"{APP} data.password is held back: is missing or empty, so role app is left as it is; put the password there, "
-        "or delete the Secret and a new one is drawn",
+        f"{APP} data.password is held back: is missing or empty, so role app is left as it is; set the "
+        "password, or delete the Secret to generate a new one",
         "create role/app is held back: its password is not known",
     ]
     assert lines(made, "role secrets") == [
-        f"apply Secret/{TEMPLATE.format('fine')} (what is wanted changed)",
+        f"apply Secret/{TEMPLATE.format('fine')} (the desired state changed)",
     ]
 
 
-def test_it_is_a_condition_with_the_cure_and_the_cluster_runs() -> None:
+def test_it_is_a_condition_with_the_fix_and_the_cluster_runs() -> None:
     broken = secret("app", password=None, labels={"cluster-name": "acid-demo"})
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}}, was={}, extra=[broken]), "app")
     made = plan_cluster(seen)
@@ -340,7 +340,7 @@ def test_it_is_a_condition_with_the_cure_and_the_cluster_runs() -> None:
     status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), former=former), "now")
     (progress,) = [one for one in status["conditions"] if one["type"] == "Progressing"]
     assert progress["reason"] == "Blocked"
-    assert "delete the Secret and a new one is drawn" in progress["message"]
+    assert "delete the Secret to generate a new one" in progress["message"]
     assert status["PostgresClusterStatus"] == ClusterStatus.RUNNING
 
 
@@ -386,7 +386,7 @@ def test_a_secret_with_the_name_of_another_role_changes_no_password_of_that_one(
 
 
 def test_a_role_is_made_after_its_secret() -> None:
-    """A Secret that cannot be made would leave a role whose password nobody knows."""
+    """A Secret that cannot be made would leave a role with an unknown password."""
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}, "databases": {"shop": "app"}}, was={}))
     made = plan_cluster(seen)
     assert effects(made, "role secrets") == [f"create {APP}"]

@@ -1,4 +1,4 @@
-"""The certificate of a cluster: when it is made, for whom, and when anew."""
+"""The certificate of a cluster: when it is made, for whom, and when it is renewed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FOR = ",".join(
 
 
 def steps(spec: dict[str, Any] | None = None, options: dict[str, Any] | None = None, **annotations: str) -> list[str]:
-    """What is done for a cluster that has the Secret, with these annotations, if any are given."""
+    """The steps for a cluster that has the Secret, with these annotations, if any are given."""
     metadata = {"name": "acid-demo-certificate", "labels": {"cluster-name": "acid-demo"}, "annotations": annotations}
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {}}
     extra = [secret] if annotations else []
@@ -27,29 +27,29 @@ def steps(spec: dict[str, Any] | None = None, options: dict[str, Any] | None = N
     )
 
 
-def test_it_is_made_once_for_every_name_of_the_services() -> None:
-    assert steps() == ["make a certificate for acid-demo in Secret/acid-demo-certificate (it does not exist)"]
+def test_it_is_made_once_forevery_name_of_the_services() -> None:
+    assert steps() == ["issue a certificate for acid-demo in Secret/acid-demo-certificate (it does not exist)"]
     made = plan([LEADER], spec={}, options=ON)
     [step] = [step for step in made.steps if isinstance(step, MakeCertificate)]
     assert ",".join(step.hosts) == FOR
     assert steps(**{HOSTS: FOR, RENEW_AFTER: "2026-03-02T12:00:01Z"}) == []
 
 
-def test_it_is_made_anew_long_before_it_expires_and_for_other_names() -> None:
+def test_it_is_recreated_long_before_it_expires_and_for_other_names() -> None:
     due = "2026-03-02T11:59:59Z"
     assert steps(**{HOSTS: FOR, RENEW_AFTER: due}) == [
-        f"make a certificate for acid-demo in Secret/acid-demo-certificate (it is renewed since {due})"
+        f"issue a certificate for acid-demo in Secret/acid-demo-certificate (it is renewed since {due})"
     ]
     pooled = {"enableConnectionPooler": True}
     assert steps(pooled, **{HOSTS: FOR, RENEW_AFTER: "2026-04-02T12:00:00Z"}) == [
-        "make a certificate for acid-demo in Secret/acid-demo-certificate (it is for other names)"
+        "issue a certificate for acid-demo in Secret/acid-demo-certificate (it is for other names)"
     ]
 
 
-def test_a_secret_of_somebody_else_is_left_alone() -> None:
+def test_a_foreign_secret_is_left_alone() -> None:
     assert steps(made_by="hand") == [
-        "make a certificate in Secret/acid-demo-certificate is held back: pgherd did not make that Secret. "
-        "Cure: name it in spec.tls.secretName, or delete it"
+        "issue a certificate in Secret/acid-demo-certificate is held back: pgherd did not create that Secret. "
+        "To fix: name it in spec.tls.secretName, or delete it"
     ]
     assert steps(**{HOSTS: FOR, RENEW_AFTER: "soon"})[0].endswith("(nothing says when it has to be renewed)")
 
@@ -63,5 +63,5 @@ def test_a_secret_of_somebody_else_is_left_alone() -> None:
         ({"tls": {"secretName": ""}}, ON),
     ],
 )
-def test_not_where_nobody_wants_it_or_somebody_has_one(spec: dict[str, Any], options: dict[str, Any]) -> None:
+def test_none_if_disabled_or_provided_by_the_user(spec: dict[str, Any], options: dict[str, Any]) -> None:
     assert steps(spec, options) == []

@@ -21,7 +21,7 @@ def test_no_replica_gives_its_data_up_for_a_copy(action: str) -> None:
     around = {**SMALLER, "extra": [*SMALLER["extra"], operation(action, member=ONE)]}
     assert len(lines(plan([LEADER, REPLICA], **around), "operations")) > 2
     told, waits = lines(plan([DEAD, REPLICA], **around), "operations")
-    assert "it is Pending on PostgresOperation/wish (there is no healthy leader to copy from)" in told
+    assert "set the phase to Pending on PostgresOperation/wish (there is no healthy leader to copy from)" in told
     assert waits.startswith("wait")
 
 
@@ -29,20 +29,20 @@ def test_a_copy_that_was_written_down_and_not_begun_waits_for_the_leader() -> No
     """The operator died between the two."""
     begun = {"name": "copy", "state": "Running", "before": {"started": REPLICA.postmaster}}
     wish = operation("Rebuild", member=ONE, status={"phase": "Running", "steps": [begun]})
-    again = f"copy the data of {ONE} anew (PostgresOperation wish asks for it)"
+    again = f"reinitialize {ONE} (requested by PostgresOperation wish)"
     assert again in lines(plan([LEADER, REPLICA], extra=[wish]), "operations")
     assert again not in lines(plan([DEAD, REPLICA], extra=[wish]), "operations")
 
 
 def test_no_member_is_removed() -> None:
     around = {"spec": {"numberOfInstances": 1}, "was": {"numberOfInstances": 2}}
-    assert "apply StatefulSet/acid-demo (what is wanted changed)" in lines(plan([LEADER, REPLICA], **around), "pods")
+    assert "apply StatefulSet/acid-demo (the desired state changed)" in lines(plan([LEADER, REPLICA], **around), "pods")
     assert "scale from 2 to 1 is held back: the leader acid-demo-0 does not answer" in lines(
         plan([DEAD, REPLICA], **around), "pods"
     )
 
 
-def test_no_healthy_pod_is_made_anew() -> None:
+def test_no_healthy_pod_is_recreated() -> None:
     old = REPLICA.but(template=FORMER)
     assert f"recreate Pod/{ONE} (the pod template changed)" in lines(plan([LEADER, old]), "rolling update")[0]
     assert (

@@ -20,7 +20,7 @@ SUPERUSER = "postgres.acid-source.credentials.postgresql.acid.zalan.do"
 
 
 def source(namespace: str, host: str) -> SourceCluster:
-    """What a standby of ``host`` knows of the cluster ``acid-source`` in a namespace."""
+    """The facts that a standby of ``host`` has about the cluster ``acid-source`` in a namespace."""
     caches = Caches()
     metadata: dict[str, Any] = {
         "namespace": namespace,

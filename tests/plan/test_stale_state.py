@@ -1,4 +1,4 @@
-"""State of an earlier cluster of the same name, whose data are gone: members would wait for its leader for ever."""
+"""State of an earlier cluster of the same name, whose data is gone: members would wait for its leader forever."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ RESOURCE = {"creationTimestamp": "2026-03-02T11:00:00Z"}
 CLAIM = claim("pgdata-acid-demo-0", "5Gi")
 LEAVING = {**CLAIM, "metadata": {**CLAIM["metadata"], "deletionTimestamp": "2026-03-02T11:00:01Z"}}
 NEW: dict[str, Any] = {"spec": {"numberOfInstances": 2}, "without": "everything", "metadata": RESOURCE}
-GOES_FIRST = "wait (what is left of an earlier cluster of this name goes first)"
+GOES_FIRST = "wait (deleting the remains of an earlier cluster with this name)"
 
 
 def state(
@@ -29,8 +29,8 @@ def state(
 @pytest.mark.parametrize("kind", ["ConfigMap", "Endpoints"])
 def test_it_goes_before_the_members_come(kind: str) -> None:
     assert lines(plan([], extra=state(kind), **NEW), "pods") == [
-        f"delete {kind}/acid-demo-config, {kind}/acid-demo-leader (they are of an earlier cluster, whose data are "
-        "gone; members would wait for its leader)",
+        f"delete {kind}/acid-demo-config, {kind}/acid-demo-leader (they belong to an earlier cluster whose "
+        "data is gone; members would wait for its leader)",
         GOES_FIRST,
     ]
 

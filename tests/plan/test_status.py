@@ -1,4 +1,4 @@
-"""What is said about a cluster: conditions from facts, the one word of the reference from the conditions."""
+"""The status of a cluster: conditions from facts, and ``PostgresClusterStatus`` from the conditions."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ CHANGE = {"spec": {"resources": {"requests": {"cpu": "1"}}}, "was": {}}
 
 
 def account(members: Sequence[One], former: Any = "Running", **around: Any) -> StatusFacts:
-    """``former``: the word that stands in the resource, or the whole status. ``failures``, ``catalogs``: as in a pass.
+    """``former``: the stored summary, or the whole status. ``failures``, ``catalogs``: as in a pass.
 
     ``generation``: of the manifest; the status was written at 1.
     """
@@ -66,7 +66,7 @@ def told(status: Mapping[str, Any]) -> dict[str, str]:
 
 
 WELL = {
-    "Ready": "True PrimaryUp: acid-demo-0 takes writes",
+    "Ready": "True PrimaryUp: acid-demo-0 accepts writes",
     "Progressing": "False AsWanted",
     "Degraded": "False AsWanted",
     "ConfigurationValid": "True Valid",
@@ -83,7 +83,7 @@ def test_creation() -> None:
     nothing: dict[str, Any] = {"former": "", "without": "everything", "spec": {"numberOfInstances": 2}}
     assert word(**nothing) == "Creating"
     found = conditions(**nothing)
-    assert found["Ready"] == "False NoPrimary: no member takes writes"
+    assert found["Ready"] == "False NoPrimary: no member accepts writes"
     assert found["Progressing"].startswith("True Creating: create ServiceAccount/postgres-pod; ")
     assert found["Degraded"] == "False AsWanted"
     coming: dict[str, Any] = {"former": "Creating", "spec": {"numberOfInstances": 2}}
@@ -97,7 +97,7 @@ def test_creation_is_complete_with_its_roles_and_databases() -> None:
     reading = {"catalogs": Unknown("the leader is not up")}
     assert word(LEADER, former="Creating", **reading) == "Creating"
     assert conditions(LEADER, former="Creating", **reading)["Ready"] == (
-        "False DatabasesPending: roles and databases are not made yet"
+        "False DatabasesPending: roles and databases have not been created yet"
     )
     missing = Catalogs(server_version=180000)
     assert word(LEADER, former="Creating", catalogs=missing) == "Creating"
@@ -110,7 +110,7 @@ def test_a_cluster_that_was_ready_stays_so_while_its_database_is_not_asked() -> 
 
 
 def test_a_broken_image_on_the_way_is_said_at_once() -> None:
-    """Also while Patroni cannot be asked, because no pod runs."""
+    """Also while Patroni is unreachable, because no pod runs."""
     found = conditions(CRASHING, former="Creating", spec={"numberOfInstances": 1})
     assert found["Degraded"] == (
         "True MembersUnhealthy: acid-demo-0 is not healthy (container postgres: CrashLoopBackOff: back-off)"
@@ -197,21 +197,22 @@ def test_what_is_not_handled_yet_is_said() -> None:
     assert status["PostgresClusterStatus"] == "Running"
 
 
-def test_unknown_is_not_healthy_and_not_sick() -> None:
+def test_unknown_is_not_healthy_and_not_unhealthy() -> None:
     """The label that Patroni keeps on a ready pod still tells who leads."""
     assert conditions(LEADER, REPLICA, patroni="no route to host") == WELL | {
         "Degraded": "Unknown Unknown: the state of the members is unknown (no route to host)",
-        "Paused": "Unknown Unknown: Patroni could not be asked",
+        "Paused": "Unknown Unknown: Patroni is unreachable",
     }
     assert word(LEADER, REPLICA, patroni="no route to host") == "Running"
 
 
 def test_no_primary() -> None:
     assert conditions(REPLICA, REPLICA)["Ready"] == (
-        "False NoPrimary: no member takes writes; Patroni has found no member that may lead. If it stays so, pgherd "
-        "failover acid-demo --to MEMBER gives one the leadership, and says first what would be lost"
+        "False NoPrimary: no member accepts writes; Patroni has found no member that it can promote. If this "
+        "persists, pgherd "
+        "failover acid-demo --to MEMBER shows what would be lost and then promotes that member"
     )
-    assert conditions(LEADER.but(state="starting"), REPLICA)["Ready"] == "False NoPrimary: no member takes writes"
+    assert conditions(LEADER.but(state="starting"), REPLICA)["Ready"] == "False NoPrimary: no member accepts writes"
 
 
 NO_LIBRARY = 'could not access file "no_such_library": No such file or directory'
@@ -220,7 +221,7 @@ NO_LIBRARY = 'could not access file "no_such_library": No such file or directory
 def test_the_reason_why_postgresql_does_not_start_is_in_both_conditions() -> None:
     down = REPLICA.but(state="start failed", tags={"start_failed": NO_LIBRARY})
     found = conditions(down, down)
-    assert found["Ready"] == f"False NoPrimary: no member takes writes; PostgreSQL does not start: {NO_LIBRARY}"
+    assert found["Ready"] == f"False NoPrimary: no member accepts writes; PostgreSQL does not start: {NO_LIBRARY}"
     assert found["Degraded"] == (
         f"True MembersUnhealthy: acid-demo-0 is not healthy (PostgreSQL does not start: {NO_LIBRARY}); "
         f"acid-demo-1 is not healthy (PostgreSQL does not start: {NO_LIBRARY})"
@@ -234,7 +235,7 @@ def test_a_container_that_ends_again_and_again_says_why() -> None:
     ended = f"PostgreSQL does not start: {NO_LIBRARY}"
     crashing = CRASHING.but(ended=ended)
     told_of_both = "container postgres: CrashLoopBackOff: " + ended
-    assert conditions(crashing, former="Creating")["Ready"].endswith(f"no member takes writes; {told_of_both}")
+    assert conditions(crashing, former="Creating")["Ready"].endswith(f"no member accepts writes; {told_of_both}")
     assert conditions(LEADER, crashing)["Degraded"].endswith(f"acid-demo-1 is not healthy ({told_of_both})")
     # Between two ends its container runs for some seconds.
     assert ended in conditions(REPLICA.but(state="stopped", ended=ended), former="Creating")["Ready"]
@@ -250,13 +251,13 @@ def test_a_volume_that_is_not_made_is_named() -> None:
     }
     why = "waits for its volume: PersistentVolumeClaim pgdata-acid-demo-0 is not bound, StorageClass fast"
     found = conditions(STARTING, extra=[claim])
-    assert found["Ready"] == f"False NoPrimary: no member takes writes; {why}"
+    assert found["Ready"] == f"False NoPrimary: no member accepts writes; {why}"
     assert found["Degraded"] == f"True MembersUnhealthy: acid-demo-0 is not healthy ({why})"
     bound = {**claim, "spec": {**claim["spec"], "volumeName": "pvc-1"}}
     assert why not in conditions(STARTING, extra=[bound])["Ready"]
 
 
-def test_a_secret_that_nobody_made_is_named_while_no_pod_can_start() -> None:
+def test_a_missing_secret_is_named_while_no_pod_can_start() -> None:
     fault = Fault("spec.tls.secretName", "names the Secret shared, which does not exist")
     for member, reason in ((STARTING, "ObjectMissing"), (LEADER, "PrimaryUp")):
         facts = account([member], "Creating")
@@ -282,15 +283,15 @@ def test_no_instances() -> None:
 
 def test_standby_cluster() -> None:
     standby = {"spec": {"standby": {"standby_host": "10.9.9.9"}}}
-    assert conditions(STANDBY_LEADER, **standby)["Ready"] == "True PrimaryUp: acid-demo-0 leads the standby cluster"
+    assert conditions(STANDBY_LEADER, **standby)["Ready"] == "True PrimaryUp: acid-demo-0 is the standby leader"
 
 
 def test_a_standby_cluster_takes_no_writes_while_patroni_is_silent() -> None:
     """The label of a leader is ``master`` in both kinds of clusters; the manifest knows the difference."""
     standby = {"spec": {"standby": {"standby_host": "10.9.9.9"}}}
     silent = conditions(STANDBY_LEADER, patroni="no route to host", **standby)
-    assert silent["Ready"] == "True PrimaryUp: acid-demo-0 leads the standby cluster"
-    assert conditions(STARTING, **standby)["Ready"] == "False NoPrimary: no member leads the standby cluster"
+    assert silent["Ready"] == "True PrimaryUp: acid-demo-0 is the standby leader"
+    assert conditions(STARTING, **standby)["Ready"] == "False NoPrimary: the standby cluster has no leader"
 
 
 @pytest.mark.parametrize("catalogs", [Unknown("no login"), Catalogs(server_version=180000)])
@@ -319,7 +320,7 @@ def test_what_is_held_back_for_good_keeps_no_cluster_from_running() -> None:
 def test_what_is_held_back_for_now_is_an_update() -> None:
     stuck = (LEADER.but(template=FORMER), REPLICA.but(tags={"nofailover": True}))
     assert word(*stuck, former="Updating") == "Updating"
-    assert conditions(*stuck)["Progressing"].startswith("True Blocked: hand over from acid-demo-0 ")
+    assert conditions(*stuck)["Progressing"].startswith("True Blocked: switch over from acid-demo-0 ")
 
 
 def test_times_move_only_with_the_status_of_a_condition() -> None:
@@ -343,7 +344,7 @@ def test_the_same_facts_give_the_same_status() -> None:
 
 
 def test_a_bare_word_and_foreign_fields_are_read() -> None:
-    former = {"PostgresClusterStatus": "Running", "somebody": "else"}
+    former = {"PostgresClusterStatus": "Running", "stranger": "else"}
     assert word(LEADER, former=former) == "Running"
     assert not same(former, derive_status(account([LEADER], former=former), NOW))
 
@@ -449,7 +450,7 @@ def test_a_pooler_that_is_down_is_named(pods: list[dict[str, Any]], told: str) -
     assert found["Ready"] == WELL["Ready"], "members serve without it"
 
 
-def test_a_pooler_is_named_beside_sick_members() -> None:
+def test_a_pooler_is_named_beside_unhealthy_members() -> None:
     assert conditions(LEADER, CRASHING, extra=pooler(0, "NewReplicaSetAvailable"))["Degraded"] == (
         "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: back-off); "
         "connection pooler acid-demo-pooler: 0 of 2 pods are ready"
@@ -465,16 +466,18 @@ def test_volumes_that_fill() -> None:
     assert room(used=83) == "False Filling: acid-demo-0 has used over 80 % of its volume"
     assert room(used=40, full="2026-03-02T16:00:00Z") == (
         "False Filling: acid-demo-0 has used over 40 % of its volume, "
-        "and nothing will be left at about 2026-03-02T16:00:00Z if that goes on"
+        "and at this rate it will be full at about 2026-03-02T16:00:00Z"
     )
     full = {"volume": {"size": 10_000, "used": 96, "readOnly": True}}
-    assert room(**full["volume"]).startswith("False ReadOnly: acid-demo-0 takes no writes: its volume is nearly full.")
-    assert conditions(LEADER.but(tags=full))["Ready"].startswith("False ReadOnly: acid-demo-0 only reads")
+    assert room(**full["volume"]).startswith(
+        "False ReadOnly: acid-demo-0 accepts no writes: its volume is nearly full."
+    )
+    assert conditions(LEADER.but(tags=full))["Ready"].startswith("False ReadOnly: acid-demo-0 is read-only")
     assert conditions(LEADER, REPLICA.but(tags=full))["Ready"].startswith("True"), "a replica reads only, anyway"
 
 
 def test_a_disk_that_several_volumes_share_is_named_as_such() -> None:
-    """What fills it need not be this cluster, so no time is forecast."""
+    """Other workloads may be filling it, so no time is forecast."""
     claims = [
         {
             "apiVersion": "v1",
@@ -491,7 +494,7 @@ def test_a_disk_that_several_volumes_share_is_named_as_such() -> None:
     assert told("DiskSpace", used=97, full="2026-03-02T16:00:00Z") == (
         "False Filling: the disk that the volume of acid-demo-0 shares with others is over 95 % full"
     )
-    assert "make room on that disk" in told("Ready", used=99, readOnly=True)
+    assert "free space on that disk" in told("Ready", used=99, readOnly=True)
 
 
 BACKUPS = {"backup": "2026-03-02T01:00:09Z", "since": "2026-02-25T01:00:07Z"}
@@ -510,8 +513,8 @@ def test_the_newest_base_backup_may_be_a_replicas() -> None:
     of_yesterday = LEADER.but(tags={"archive": {"backup": "2026-03-01T01:00:09Z", "since": "2026-02-24T01:00:07Z"}})
     assert archive_conditions(of_yesterday, REPLICA.but(tags={"archive": BACKUPS})) == {
         "Archiving": "True Archived",
-        "BackedUp": "True Restorable: any moment since 2026-02-25T01:00:07Z can be restored; "
-        "the newest base backup is of 2026-03-02T01:00:09Z",
+        "BackedUp": "True Restorable: any point in time since 2026-02-25T01:00:07Z can be restored; "
+        "the newest base backup is from 2026-03-02T01:00:09Z",
     }
 
 
@@ -537,27 +540,27 @@ def test_a_gap_and_an_archive_that_is_switched_off() -> None:
     """A restore in place leaves a gap until the next base backup, and everything before it can still be restored."""
     facts = {**BACKUPS, "gaps": [["2026-03-01T10:00:00Z", "2026-03-01T10:01:00Z"]]}
     assert archive_conditions(LEADER.but(tags={"archive": facts}))["BackedUp"].startswith(
-        "True Restorable: any moment since 2026-02-25T01:00:07Z can be restored, "
+        "True Restorable: any point in time since 2026-02-25T01:00:07Z can be restored, "
         "except from 2026-03-01T10:00:00Z to 2026-03-01T10:01:00Z; "
     )
     off = "the parameter archive_mode is off, so no WAL is archived"
     assert archive_conditions(LEADER.but(tags={"archive": {"off": True}})) == {
         "Archiving": f"False ArchiveOff: {off}",
-        "BackedUp": f"False ArchiveOff: {off}, and no base backup is made",
+        "BackedUp": f"False ArchiveOff: {off}, and no base backup is taken",
     }
 
 
 def test_the_reason_of_a_full_backup_that_was_due_as_an_increment() -> None:
     member = LEADER.but(tags={"archive": {**BACKUPS, "full_because": "summarize_wal is off"}})
     assert archive_conditions(member)["BackedUp"].endswith(
-        "It is a full one, because no increment could be made: summarize_wal is off"
+        "It is a full backup because an incremental one was not possible: summarize_wal is off"
     )
 
 
 def test_while_patroni_is_silent_nothing_is_claimed_about_the_archive() -> None:
     before = derive_status(account([LEADER.but(tags={"archive": BACKUPS})]), THEN)
     silent = archive_conditions(LEADER, former=before, patroni="no answer")
-    assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni could not be asked")
+    assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni is unreachable")
 
 
 def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], former: Any = "Running") -> dict[str, Any]:
@@ -572,7 +575,7 @@ def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
     tried = {"lastScheduleTime": "2026-03-02T05:00:00Z"}
     well = proved({**tried, "lastSuccessfulTime": "2026-03-02T05:04:00Z"})
     assert (
-        told(well)["BackupProved"] == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and is whole"
+        told(well)["BackupProved"] == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and verified"
     )
     # While the newer one waits for its turn, or is being restored, the older one counts.
     for_later = "2026-03-03T01:00:05Z"
@@ -581,7 +584,7 @@ def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
     assert told(proved(running, backup=for_later, former=well))["BackupProved"] == told(well)["BackupProved"]
     assert "BackupProved" not in told(proved(running))
     assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
-        "False NotProved: the newest base backup is not proved; pgherd backups acid-demo says why"
+        "False NotProved: the newest base backup failed its restore test; see pgherd backups acid-demo"
     )
 
 
@@ -589,7 +592,7 @@ def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
     """How far it is stands in the list of members: a condition that changes each second wakes everybody."""
     member = LEADER.but(role="replica", state="stopped", tags={"copying": "restoring base_1: 2 %"})
     seen = conditions(member, former="Creating")
-    assert seen["Ready"] == "False NoPrimary: no member takes writes yet: acid-demo-0 copies the data"
+    assert seen["Ready"] == "False NoPrimary: no member accepts writes yet: acid-demo-0 copies the data"
     assert seen["Progressing"] == "True Creating: acid-demo-0 copies the data"
     assert word(member, former="Creating") == "Creating"
 

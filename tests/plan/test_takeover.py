@@ -1,4 +1,4 @@
-"""What is planned for a cluster that the reference operator runs.
+"""Takeover of a cluster that the Zalando operator runs.
 
 ``golden/takeover`` holds its objects as a Kubernetes 1.34 API server serves them: those of the specification's worked
 examples, with what the server adds, written by the manager ``postgres-operator``. Each test changes either what is live
@@ -89,7 +89,7 @@ class FormerCluster:
         return Cluster(observed, config, context(observed, config), NOW)
 
     def _beyond(self, observed: Observed, config: OperatorConfiguration) -> dict[str, View]:
-        """What the former operator does not make is there already, so that each test tells only of the rest."""
+        """Objects that only pgherd creates already exist, so each test covers only the rest."""
         made = [
             child for child in desired_children(context(observed, config)) if identity(child) in BEYOND[self.example]
         ]
@@ -129,7 +129,7 @@ def stored(example: str) -> Objects:
     return {f"{body['kind']}/{body['metadata']['name']}": body for body in bodies}
 
 
-TAKEN = "taken over from the former operator, and different: "
+TAKEN = "taken over from the Zalando operator; differences: "
 
 
 @pytest.mark.parametrize("example", ["a", "b"])
@@ -237,8 +237,8 @@ def test_what_the_reference_does_not_compare_touches_no_pod(edit: Edit) -> None:
 def test_what_needs_new_pods_is_flagged_first_and_named(edit: Edit, reason: str) -> None:
     cluster = FormerCluster(edit=edit)
     assert cluster.told == [
-        f"ask for a rolling update on Pod/acid-demo-0 (it was made from another template: {reason})",
-        f"ask for a rolling update on Pod/acid-demo-1 (it was made from another template: {reason})",
+        f"ask for a rolling update on Pod/acid-demo-0 (it was created from another template: {reason})",
+        f"ask for a rolling update on Pod/acid-demo-1 (it was created from another template: {reason})",
         f"apply {ST} ({TAKEN}{reason})",
     ]
     pods = next(section for section in cluster.plan.sections if section.concern == "pods")
@@ -284,9 +284,10 @@ def test_what_is_written_in_place_marks_the_pods_as_up_to_date(edit: Edit, reaso
 def test_a_replaced_stateful_set_leaves_its_pods() -> None:
     """The pods are marked while it still tells what they were made from."""
     assert FormerCluster(spec={"volume": {"size": "6Gi"}}).told == [
-        "mark as up to date on Pod/acid-demo-0 (it is as wanted)",
-        "mark as up to date on Pod/acid-demo-1 (it is as wanted)",
-        f"delete {ST}, its pods go on (spec.volumeClaimTemplates changed, which Kubernetes allows only for a new "
+        "mark as up to date on Pod/acid-demo-0 (it is up to date)",
+        "mark as up to date on Pod/acid-demo-1 (it is up to date)",
+        f"delete {ST}, its pods keep running (spec.volumeClaimTemplates changed, which Kubernetes allows only "
+        "for a new "
         "StatefulSet)",
     ]
 
@@ -353,7 +354,7 @@ def test_objects_of_a_stranger_are_not_adopted() -> None:
         live["Service/acid-demo"]["metadata"]["managedFields"][0]["manager"] = "kubectl"
 
     cluster = FormerCluster(edit=edit)
-    assert cluster.told == ["apply Service/acid-demo (what is wanted changed)"]
+    assert cluster.told == ["apply Service/acid-demo (the desired state changed)"]
     (step,) = [step for step in cluster.plan.effects if isinstance(step, Adopt)]
     assert "Service/acid-demo" not in {one.subject for one in step.adoptions}
 
@@ -374,7 +375,7 @@ def test_what_was_adopted_before_a_crash_is_left_out() -> None:
 
 
 def test_records_of_before_a_way_back_do_not_count() -> None:
-    """What left the manifest while the reference ran stays: a parameter its value, a database its rows."""
+    """Parameters and databases that were removed from the manifest under the Zalando operator are kept."""
     records = {MANAGED: '{"parameters":["max_connections"]}', DECLARED: '{"databases":["kept"]}'}
     live = FormerCluster(edit=set_(ST, "metadata.annotations", records)).planned.observed.statefulset
     assert live is not None

@@ -114,12 +114,12 @@ def test_superusers_need_no_admin_role() -> None:
 def test_who_leaves_loses_the_login_and_gets_it_back() -> None:
     world = living("ann", "bob", "cid")
     joined(world, "bob", "cid")
-    assert happens(world) == ["take the login from role/ann, and name it ann_deleted"]
+    assert happens(world) == ["disable the login of role/ann, and name it ann_deleted"]
     joined(world, "ann", "bob", "cid")
-    assert happens(world) == ["give role/ann its name and its login back (now ann_deleted)"]
+    assert happens(world) == ["restore the name and login of role/ann (now ann_deleted)"]
 
 
-def test_without_the_option_nobody_loses_anything() -> None:
+def test_without_the_option_no_login_is_disabled() -> None:
     world = living("ann", "bob", "cid", **CRD)
     joined(world, "bob")
     assert happens(world) == []
@@ -139,8 +139,8 @@ def test_most_people_do_not_leave_at_once() -> None:
     joined(world, "ann")
     assert happens(world) == []
     assert held(world) == [
-        "take the login from bob, cid is held back: 2 of 3 people would lose it at once; if that is right, do it by "
-        "hand: ALTER ROLE … NOLOGIN"
+        "disable the login of bob, cid is held back: 2 of 3 users would be locked out at once; if this is "
+        "intended, run: ALTER ROLE … NOLOGIN"
     ]
 
 
@@ -148,8 +148,8 @@ def test_five_people_an_hour() -> None:
     everybody = [f"m{number:02}" for number in range(20)]
     world = living(*everybody)
     joined(world, *everybody[7:])
-    assert happens(world) == [f"take the login from role/{name}, and name it {name}_deleted" for name in everybody[:5]]
-    assert held(world) == ["take the login from m05, m06 is held back: no more than 5 people lose it in an hour"]
+    assert happens(world) == [f"disable the login of role/{name}, and name it {name}_deleted" for name in everybody[:5]]
+    assert held(world) == ["disable the login of m05, m06 is held back: at most 5 logins are disabled per hour"]
     for minutes, number in ((50, 0), (11, 2)):
         world.now += timedelta(minutes=minutes)
         assert len(plan_cluster(world.cluster).effects) == number
@@ -165,13 +165,13 @@ def test_who_is_removed_from_an_object_loses_the_login_at_once() -> None:
     everybody = [f"m{number:02}" for number in range(12)]
     world = living(*everybody)
     edited(world, *everybody[9:], unconfirmed="the operator has just started")
-    assert happens(world) == [f"take the login from role/{name}, and name it {name}_deleted" for name in everybody[:9]]
+    assert happens(world) == [f"disable the login of role/{name}, and name it {name}_deleted" for name in everybody[:9]]
 
 
 def test_a_team_that_no_object_names_may_be_missing() -> None:
     world = living("ann", "bob", "cid")
     world.observed = replace(world.observed, teams=Teams(unconfirmed="the operator has just started"))
-    assert held(world) == ["take the login from ann, bob, cid is held back: the operator has just started"]
+    assert held(world) == ["disable the login of ann, bob, cid is held back: the operator has just started"]
 
 
 def test_roles_that_a_person_made_stay() -> None:
@@ -184,7 +184,7 @@ def test_roles_that_a_person_made_stay() -> None:
 
 
 def test_a_member_whose_name_leaves_the_manifest_is_not_removed() -> None:
-    """``spec.removal`` is about roles that nobody asks for any more."""
+    """``spec.removal`` is about roles that are no longer declared."""
     cluster = make_cluster([LEADER], spec={"removal": {"roles": "drop"}}, options=CRD)
     teams = Teams(AdditionalTeams(members={"acid": ("ann",)}))
     context = replace(cluster.context, teams=teams, declared=Declared(roles=frozenset({"ann", "bob"})))

@@ -1,4 +1,4 @@
-"""When a pod must be made anew, and when its StatefulSet is ready to do so."""
+"""When a pod must be recreated, and when its StatefulSet is ready to do so."""
 
 from __future__ import annotations
 

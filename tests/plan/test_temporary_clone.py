@@ -1,4 +1,4 @@
-"""A look into the past goes by itself, with everything; no other cluster ever does."""
+"""A temporary clone is deleted completely when it expires; no other cluster ever is."""
 
 from __future__ import annotations
 
@@ -51,14 +51,14 @@ def test_it_goes_when_its_time_is_over_and_only_as_it_was_seen() -> None:
 def test_a_cluster_that_was_not_made_for_it_stays(claims: list[dict[str, Any]]) -> None:
     made = end(*claims)
     assert not [step for step in made.steps if isinstance(step, Delete) and step.kind == "postgresql"]
-    assert "its volumes were not made for a look" in lines(made, "end of a look")[0]
+    assert "its volumes were not created for a temporary clone" in lines(made, "end of a look")[0]
 
 
 @pytest.mark.parametrize("until", ["soon", "2020-01-01T00:00:00", ""])
-def test_a_time_that_nobody_can_read_deletes_nothing(until: str) -> None:
+def test_an_invalid_time_deletes_nothing(until: str) -> None:
     made = end(claim(made_for=UID), until=until)
     assert not [step for step in made.steps if isinstance(step, Delete) and step.kind == "postgresql"]
-    assert "is no time with a zone" in lines(made, "end of a look")[0]
+    assert "must be a time with a time zone" in lines(made, "end of a look")[0]
 
 
 def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
@@ -71,7 +71,7 @@ def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
     wish = {"annotations": {UNTIL: AHEAD}}
     assert mark(plan([], without="everything", metadata=wish)) == UID
     assert mark(plan([], without="everything")) is None
-    # Volumes that are there decide, also where the StatefulSet has to be made anew.
+    # Volumes that are there decide, also where the StatefulSet has to be recreated.
     assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[claim()], metadata=wish)) is None
     made_for_it = claim(made_for=UID)
     assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[made_for_it], metadata=wish)) == UID
@@ -102,8 +102,8 @@ def test_nothing_of_it_is_left_whatever_is_kept_of_others(made_for: str) -> None
     assert ("PersistentVolumeClaim" in first) == bool(made_for)
 
 
-def test_one_that_somebody_decided_to_keep_is_a_cluster_like_any_other() -> None:
-    """He took the annotation away, as he is told. Its volumes say for ever what they were made for."""
+def test_a_clone_that_the_user_keeps_is_a_cluster_like_any_other() -> None:
+    """The user removed the annotation. Its volumes say forever what they were made for."""
     kept = {"enable_persistent_volume_claim_deletion": False, **CONFIRMED}
     seen = observed([LEADER], extra=[claim(made_for=UID)], metadata=deleted())
     (held,) = lines(plan_tear_down(seen, configuration(**kept), NOW).plan)

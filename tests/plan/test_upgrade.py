@@ -19,8 +19,8 @@ SPEC, WAS = ({"postgresql": {"version": version}} for version in ("18", "17"))
 ANY = operation("Reload", status={"phase": "Succeeded", "completionTime": "2026-03-01T00:00:00Z"})
 """With any object of the kind the cluster knows that it is installed."""
 ASKED = f"create PostgresOperation/{NAME} (spec.postgresql.version is 18, and 17 runs)"
-LOOKING = "looking for what would be in the way"
-START = f"upgrade {ZERO} to PostgreSQL 18, once every check has passed (PostgresOperation {NAME} asks for it)"
+LOOKING = "running preflight checks"
+START = f"upgrade {ZERO} to PostgreSQL 18, once every check has passed (requested by PostgresOperation {NAME})"
 
 
 def version(members: Sequence[One] = (LEADER, REPLICA), **around: Any) -> list[str]:
@@ -48,7 +48,7 @@ def says(member: One, phase: str, message: str, asked: str = NAME, **changes: An
 
 
 def write(phase: str, message: str) -> str:
-    return f"write down that it is {phase} on PostgresOperation/{NAME} ({message})"
+    return f"set the phase to {phase} on PostgresOperation/{NAME} ({message})"
 
 
 def test_a_raised_version_asks_for_an_operation() -> None:
@@ -58,20 +58,20 @@ def test_a_raised_version_asks_for_an_operation() -> None:
 def test_the_missing_right_is_named_and_not_the_kind() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=SPEC, was=WAS)
     (held,) = lines(plan_cluster(cluster), "version")
-    assert "an upgrade needs the kind PostgresOperation. Cure: pgherd crd" in held
+    assert "an upgrade needs the kind PostgresOperation. To fix: pgherd crd" in held
     refused = replace(cluster.observed, unread={"PostgresOperation": "list postgresoperations: 403"})
     (held,) = lines(plan_cluster(replace(cluster, observed=refused)), "version")
-    assert "the operator may not list these: list postgresoperations: 403. Cure: grant" in held
+    assert "the operator may not list these: list postgresoperations: 403. To fix: grant" in held
 
 
-def test_after_a_failure_somebody_has_to_say_that_it_may_be_tried_again() -> None:
+def test_after_a_failure_the_user_must_allow_a_retry() -> None:
     failed = operation("Upgrade", NAME, status={"phase": "Failed", "completionTime": "2026-03-02T10:00:00Z"}, to="18")
     annotations = {"annotations": {"last-major-upgrade-failure": "2026-03-02T10:00:00Z"}}
     (held,) = version(extra=[failed], metadata=annotations)
-    assert "an upgrade failed or was taken back at 2026-03-02T10:00:00Z" in held
+    assert "an upgrade failed or was reverted at 2026-03-02T10:00:00Z" in held
     assert version(extra=[failed]) == [ASKED.replace("18-1", "18-2")]
     back = version(spec=WAS, metadata=annotations)
-    assert back == ["note last-major-upgrade-failure on postgresql/acid-demo (nothing is to be upgraded any more)"]
+    assert back == ["note last-major-upgrade-failure on postgresql/acid-demo (no upgrade is pending)"]
 
 
 def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
@@ -86,7 +86,7 @@ def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
 def test_it_begins_when_all_follow_and_the_window_is_open() -> None:
     assert steps([LEADER, REPLICA]) == [write("Running", LOOKING), START]
     lagging = REPLICA.but(lag=17 * 1024 * 1024)
-    assert steps([LEADER, lagging]) == [write("Pending", f"not close behind the primary: {ONE}")]
+    assert steps([LEADER, lagging]) == [write("Pending", f"not caught up with the primary: {ONE}")]
     (waits,) = steps([LEADER, REPLICA], spec={**SPEC, "maintenanceWindows": ["13:00-14:00"]})
     assert "the next maintenance window opens on Mon 2026-03-02 at 13:00 UTC" in waits
     standby = {"standby": {"standby_host": "acid-source"}}
@@ -102,13 +102,13 @@ def test_a_standby_that_is_not_promoted_yet_is_waited_for() -> None:
 
 def test_nothing_is_looked_for_when_the_version_runs_already_or_a_newer_one_does() -> None:
     (done,) = operation_lines("17")
-    assert done == write("Succeeded", "PostgreSQL 17 runs already")
+    assert done == write("Succeeded", "PostgreSQL 17 is already running")
     (refused,) = operation_lines("16")
-    assert "PostgreSQL 17 runs, and its data cannot be made older" in refused
+    assert "PostgreSQL 17 is running and cannot be downgraded" in refused
 
 
 def operation_lines(target: str) -> list[str]:
-    """Of a mere check."""
+    """The result of a check without an upgrade."""
     wish = operation("Upgrade", NAME, to=target, check="true")
     return lines(plan([LEADER, REPLICA], spec=WAS, was=WAS, extra=[wish]), "operations")
 
@@ -136,37 +136,37 @@ def test_a_refusal_ends_it_and_is_remembered_by_the_cluster() -> None:
         (
             [says(LEADER, "run", "it starts", version="18"), REPLICA.but(version="17")],
             begun("check", "upgrade the primary"),
-            f"{ZERO} serves PostgreSQL 18",
+            f"{ZERO} runs PostgreSQL 18",
         ),
         (
             [says(LEADER, "done", "it serves", version="18"), REPLICA.but(version="17")],
             begun("check", "upgrade the primary", "members follow"),
-            f"PostgreSQL 18 serves; {ONE} joins",
+            f"PostgreSQL 18 is running; {ONE} is rejoining",
         ),
     ],
-    ids=["the former server stops", "nobody leads", "the new one serves", "a replica joins"],
+    ids=["the former server stops", "no leader", "the new one serves", "a replica joins"],
 )
 def test_how_far_it_is_stands_on_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
     assert steps(members, status) == [write("Running", expected)]
 
 
 def test_a_member_that_waits_for_the_poolers_is_told_to_go_on() -> None:
-    exchange = f"let the prepared data take over in {ZERO} (PostgresOperation {NAME} asks for it)"
+    exchange = f"switch to the prepared data in {ZERO} (requested by PostgresOperation {NAME})"
     for status in (begun("check"), begun("check", "upgrade the primary")):
         assert steps([says(LEADER, "stop", "ready"), REPLICA], status) == [write("Running", "ready"), exchange]
     assert exchange not in steps([says(LEADER, "run", "it stops"), REPLICA], begun("check"))
 
 
 def test_a_script_that_says_nothing_on_its_pod_is_asked_in_each_pass() -> None:
-    """That of the reference's image. New members copy with the programs of PGVERSION there, so it follows the data."""
+    """With Spilo, new members copy with the binaries of PGVERSION, so it must match the data."""
     report = {"operation": NAME, "phase": "run", "message": "it checks"}
     works = LEADER.but(annotations={"pgherd.io/upgrade-script": json.dumps(report)})
-    asked = f"read how far the upgrade of {ZERO} is (PostgresOperation {NAME} waits for it)"
+    asked = f"read the upgrade progress of {ZERO} (PostgresOperation {NAME} waits for it)"
     status = begun("check", "upgrade the primary")
     assert steps([works, REPLICA], status) == [write("Running", "it checks"), asked]
     done = {"pgherd.io/upgrade-script": json.dumps({**report, "phase": "done"})}
     members = [LEADER.but(version="18", annotations=done), REPLICA.but(version="18")]
-    assert "only the archive leads back" in steps(members, begun("check", "upgrade the primary", "members follow"))[-1]
+    assert "restore from the archive" in steps(members, begun("check", "upgrade the primary", "members follow"))[-1]
     (statefulset,) = plan(members, spec=SPEC, was=WAS).effects
     (container,) = statefulset.manifest["spec"]["template"]["spec"]["containers"]  # type: ignore[attr-defined]
     assert next(one["value"] for one in container["env"] if one["name"] == "PGVERSION") == "18"
@@ -201,22 +201,22 @@ def test_data_that_have_more_than_the_present_ones_wait_for_a_person(former: str
     wish = operation("Upgrade", NAME, **{"from": "17", "to": "18"})
     around: dict[str, Any] = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}, "was": WAS, "extra": [wish]}
     (waits,) = lines(plan(members, **around), "operations")
-    assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps former data. Cure: pgherd upgrade" in waits
+    assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in waits
     (held,) = version(members, **around)
-    assert "Cure: pgherd upgrade acid-demo --confirm, or --back" in held
+    assert "To fix: pgherd upgrade acid-demo --confirm, or --back" in held
 
 
 def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None:
-    """As with the reference, the manifest is enough."""
+    """As with the Zalando operator, the manifest is enough."""
     first, kept = f"{NAME}-first", keeps(REPLICA, "16")
-    check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (PostgresOperation {NAME} asks for it)"
+    check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (requested by PostgresOperation {NAME})"
     assert steps([LEADER, kept]) == [write("Running", LOOKING), check]
     status = begun("check before the former data go")
     assert steps([says(LEADER, "check", LOOKING, first), kept], status) == [write("Running", LOOKING)]
     refused = steps([says(LEADER, "failed", "a slot", first), kept], status)
     assert refused[-1] == write("Failed", "a slot")
     removed = steps([says(LEADER, "done", "nothing", first), kept], status)
-    assert removed[1:] == [f"remove the data of PostgreSQL 16 that {ONE} kept (PostgresOperation {NAME} asks for it)"]
+    assert removed[1:] == [f"remove the data of PostgreSQL 16 that {ONE} kept (requested by PostgresOperation {NAME})"]
     assert steps([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", LOOKING), START]
 
 
@@ -232,16 +232,18 @@ def keeps(member: One, former: str) -> One:
 
 
 def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
-    """The others have every committed row; without an end of the pause nobody would ever lead."""
+    """The others have every committed row; none is promoted while Patroni is paused."""
     status = begun("check", "upgrade the primary", since="11:40:00")
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
     assert steps([lost, REPLICA], status, paused=True)[0].startswith("patch dynamic configuration (pause)")
     somebody_ended_it = steps([lost, LEADER], status)
-    assert somebody_ended_it[-1] == write("Failed", "the member that was being upgraded is gone; another one leads")
+    assert somebody_ended_it[-1] == write(
+        "Failed", "the member that was being upgraded is gone; another one takes over"
+    )
 
 
 def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
-    """Kubernetes says for ever that its container runs."""
+    """Kubernetes says forever that its container runs."""
     wish = operation("Upgrade", NAME, status=begun("check", "upgrade the primary", since="11:40:00"), to="18")
     silent = says(LEADER.but(role="replica", state="stopped"), "run", "it starts")
     cluster = make_cluster([silent, REPLICA], spec=SPEC, was=WAS, extra=[wish], paused=True)
@@ -251,12 +253,12 @@ def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
     assert made[0].startswith("patch dynamic configuration (pause)")
 
 
-def test_it_goes_on_when_the_pod_that_was_upgraded_is_made_anew() -> None:
+def test_it_goes_on_when_the_pod_that_was_upgraded_is_recreated() -> None:
     """A node dies while the replicas copy, and with the pod goes what it said."""
     status = begun("check", "upgrade the primary", "members follow", since="11:40:00")
     copying = REPLICA.but(state="creating replica", version="")
     assert steps([REPLICA.but(version="18"), LEADER.but(version="18"), copying], status) == [
-        write("Running", "PostgreSQL 18 serves; acid-demo-2 joins")
+        write("Running", "PostgreSQL 18 is running; acid-demo-2 is rejoining")
     ]
     noted, ended = steps([REPLICA.but(version="18"), LEADER.but(version="18")], status)
     assert "last-major-upgrade-success" in noted
@@ -265,8 +267,8 @@ def test_it_goes_on_when_the_pod_that_was_upgraded_is_made_anew() -> None:
 
 @pytest.mark.parametrize("said", [REPLICA, says(REPLICA, "check", "it looks")], ids=["a new pod", "a new container"])
 def test_it_ends_when_another_member_leads_before_anything_has_changed(said: One) -> None:
-    """Else it would hold back all that moves the leadership, for ever. The operator begins another one."""
-    ended = write("Failed", f"{ZERO} does not lead any more; nothing has changed")
+    """Else it would hold back all that moves the leadership, forever. The operator begins another one."""
+    ended = write("Failed", f"{ZERO} is no longer the leader; nothing has changed")
     assert steps([said, LEADER], begun("check", since="11:59:00")) == [ended]
     assert steps([said, LEADER], begun("check")) != [ended], "it may have been asked a moment ago"
 
@@ -276,20 +278,23 @@ def test_going_back_names_the_former_data() -> None:
     members = [LEADER.but(version="18"), REPLICA.but(version="18", annotations=kept)]
     made = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
     assert made[1:3] == [
-        "note last-major-upgrade-failure on postgresql/acid-demo (PostgresOperation wish asks for it)",
-        "return to the data of PostgreSQL 17 (PostgresOperation wish asks for it)",
+        "note last-major-upgrade-failure on postgresql/acid-demo (requested by PostgresOperation wish)",
+        "return to the data of PostgreSQL 17 (requested by PostgresOperation wish)",
     ]
     members = [LEADER.but(version="18"), REPLICA.but(version="18")]
     (refused,) = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
-    assert "only the archive leads back" in refused
+    assert "restore from the archive" in refused
 
 
 def test_former_data_that_cannot_go_now_hold_nothing_back() -> None:
-    """After seven days nobody asked for it, and a switchover would wait until that pod is back."""
+    """It starts automatically after seven days, and a switchover would wait until that pod is back."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
     members = [LEADER.but(version="18"), CRASHING.but(annotations=kept)]
     made = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Confirm")]), "operations")
-    assert f"it is Pending on PostgresOperation/wish ({ONE} keeps the former data, and does not run)" in made[0]
+    assert (
+        f"set the phase to Pending on PostgresOperation/wish ({ONE} keeps the previous data but is not running)"
+        in made[0]
+    )
     assert not any("remove the data" in line for line in made)
 
 
@@ -298,8 +303,8 @@ def test_former_data_that_follow_take_over_again_with_every_row() -> None:
     members = [LEADER.but(version="18", annotations=kept), REPLICA.but(version="18")]
     made = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
     assert made[1:3] == [
-        "note last-major-upgrade-failure on postgresql/acid-demo (PostgresOperation wish asks for it)",
-        f"PostgreSQL 17 takes over again in {ZERO}, with every row (PostgresOperation wish asks for it)",
+        "note last-major-upgrade-failure on postgresql/acid-demo (requested by PostgresOperation wish)",
+        f"PostgreSQL 17 takes over again in {ZERO}, with every row (requested by PostgresOperation wish)",
     ]
 
 
@@ -308,9 +313,7 @@ def test_former_data_that_catch_up_are_waited_for() -> None:
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7", "state": "catches up"})}
     members = [LEADER.but(version="18", annotations=kept), REPLICA.but(version="18")]
     (waits, *_) = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
-    assert (
-        f"Pending on PostgresOperation/wish (the former data in {ZERO} get the rows that were written since)" in waits
-    )
+    assert f"Pending on PostgresOperation/wish (the previous data in {ZERO} is catching up with recent writes)" in waits
 
 
 def test_the_mark_stays_while_the_former_data_return() -> None:
@@ -321,7 +324,7 @@ def test_the_mark_stays_while_the_former_data_return() -> None:
     around: dict[str, Any] = {"spec": SPEC, "was": WAS, "metadata": annotations}
     assert lines(plan(members, extra=[operation("Revert", status=running)], **around), "version") == []
     (removed,) = lines(plan(members, extra=[ANY], **around), "version")
-    assert "nothing is to be upgraded any more" in removed
+    assert "no upgrade is pending" in removed
 
 
 def logical(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
@@ -331,19 +334,19 @@ def logical(members: list[One], status: Mapping[str, Any] | None = None, **aroun
 
 
 def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_window_is_open() -> None:
-    why = f"(PostgresOperation {NAME} asks for it)"
+    why = f"(requested by PostgresOperation {NAME})"
     window = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}}
     assert logical([LEADER, REPLICA], spec=WAS) == [
         write("Pending", "waits until spec.postgresql.version is 18"),
     ]
     assert logical([LEADER, REPLICA], **window) == [
         write("Running", LOOKING),
-        f"let PostgreSQL 18 follow beside {ZERO}, once every check has passed {why}",
+        f"replicate to PostgreSQL 18 in {ZERO}, once every check has passed {why}",
     ]
     ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
     assert logical([ready, REPLICA], begun("check"), **window) == [
-        write("Running", f"{ONE} copies PostgreSQL 18; clients work"),
-        f"copy PostgreSQL 18 to {ONE}, beside its data {why}",
+        write("Running", f"{ONE} is copying PostgreSQL 18; clients are not affected"),
+        f"copy PostgreSQL 18 to {ONE}, next to its data {why}",
     ]
     copied = says(REPLICA, "ready", "a standby of PostgreSQL 18 follows", asked=f"{NAME}:copy")
     (waits,) = logical([ready, copied], begun("check"), **window)
@@ -354,12 +357,12 @@ def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_w
     ]
 
 
-def test_a_version_that_nobody_wants_any_more_is_given_up_while_it_follows() -> None:
-    reason = "spec.postgresql.version does not ask for it any more"
+def test_a_version_that_is_no_longer_requested_is_given_up_while_it_follows() -> None:
+    reason = "spec.postgresql.version no longer requests this version"
     ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
     assert logical([ready, REPLICA], begun("check"), spec=WAS) == [
-        f"end what {ZERO} prepares for the upgrade ({reason})",
-        f"end what {ONE} prepares for the upgrade ({reason})",
+        f"cancel the upgrade preparations in {ZERO} ({reason})",
+        f"cancel the upgrade preparations in {ONE} ({reason})",
         write("Failed", reason),
     ]
 
@@ -371,15 +374,15 @@ def test_a_version_that_nobody_wants_any_more_is_given_up_while_it_follows() -> 
             [says(LEADER, "ready", "it follows"), says(REPLICA, "failed", "no room", asked=f"{NAME}:copy")],
             "a replica cannot get the new version: no room",
         ),
-        ([says(REPLICA, "ready", "it follows"), LEADER], f"{ZERO} does not lead any more; nothing has changed"),
-        ([REPLICA, LEADER], f"{ZERO} does not lead any more; nothing has changed"),
+        ([says(REPLICA, "ready", "it follows"), LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
+        ([REPLICA, LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
     ],
 )
 def test_no_upgrade_in_place_comes_instead_of_one_that_follows_first(members: list[One], reason: str) -> None:
-    """Its pause grows with the tables, and somebody chose to have none."""
+    """Its pause grows with the tables, and the user chose to have none."""
     assert logical(members, begun("check", since="11:59:00")) == [
         f"note last-major-upgrade-failure on postgresql/acid-demo ({reason})",
-        f"end what {ZERO} prepares for the upgrade ({reason})",
-        f"end what {ONE} prepares for the upgrade ({reason})",
+        f"cancel the upgrade preparations in {ZERO} ({reason})",
+        f"cancel the upgrade preparations in {ONE} ({reason})",
         write("Failed", reason),
     ]

@@ -1,6 +1,6 @@
 """The version of a cluster is what its server says. A higher one in the manifest is an upgrade, which the operator asks
 itself for; a lower one has no effect, because data is never downgraded (spec objects Q13, spec api Q36). Neither makes
-a pod anew."""
+a pod restart."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def of(version: str) -> dict[str, Any]:
 
 HELD = (
     "PostgreSQL 17 → 18 is held back: an upgrade needs the kind PostgresOperation. "
-    "Cure: pgherd crd | kubectl apply --server-side -f -"
+    "To fix: pgherd crd | kubectl apply --server-side -f -"
 )
 
 
@@ -40,7 +40,7 @@ def test_a_raised_version_waits_and_touches_no_pod() -> None:
 
 
 def test_a_raised_version_can_be_taken_back() -> None:
-    """Another operator told the pods 18 already; the data are still 17."""
+    """Another operator told the pods 18 already; the data is still 17."""
     seventeen = [LEADER.but(version="17"), REPLICA.but(version="17")]
     assert lines(plan(seventeen, spec=of("18"), was=of("18"))) == [HELD]
     assert lines(plan(seventeen, spec=of("17"), was=of("18"))) == []

@@ -1,4 +1,4 @@
-"""What waits for a maintenance window, and what a person lets go on. It is Monday noon (``NOW``)."""
+"""Maintenance windows and their manual override. It is Monday noon (``NOW``)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_what_the_option_names_waits_for_a_window_until_a_person_says_now(concer
         made = lines(plan_cluster(make_cluster(members, spec=spec, was=was, options=options, **more)), concern)
         return [line for line in made if not line.startswith("wait")]
 
-    assert planned(SUNDAY, {})[0].startswith(step), "as the reference does it"
+    assert planned(SUNDAY, {})[0].startswith(step), "as the Zalando operator does it"
     [held] = planned(SUNDAY, EVERYTHING)
     assert held.endswith(HELD)
     assert planned(OPEN, EVERYTHING)[0].startswith(step)
@@ -54,7 +54,7 @@ def test_what_the_option_names_waits_for_a_window_until_a_person_says_now(concer
         assert planned(SUNDAY, EVERYTHING, metadata=now_until(over)) == [held]
 
 
-def test_a_sick_pod_is_mended_outside_of_windows() -> None:
+def test_an_unhealthy_pod_is_repaired_outside_of_windows() -> None:
     sick = REPLICA.but(template=FORMER, state="stopped")
     made = plan_cluster(make_cluster([LEADER, sick], spec=SUNDAY, options=EVERYTHING))
     assert lines(made, "rolling update")[0].startswith("recreate Pod/acid-demo-1")
@@ -85,7 +85,7 @@ def test_a_single_member_is_moved_in_its_window_or_when_a_person_says_so() -> No
     assert alone(spec=OPEN)[:1] == MOVED
     assert alone(metadata=now_until("2026-03-02T13:00:00Z"))[:1] == MOVED
     assert alone(spec=SUNDAY) == [f"move acid-demo-0 to another node (node a is cordoned) {HELD}"]
-    cure = "add one, or let its database be away for a moment: pgherd now acid-demo"
+    cure = "add a replica, or accept a short outage: pgherd now acid-demo"
     assert alone() == [f"{STAYS}it is the only member; {cure}"]
 
 

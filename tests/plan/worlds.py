@@ -47,9 +47,9 @@ from pgherd.plan.planner import plan_cluster
 NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 KEY = Key("pg-demo", "acid-demo")
 MEMBERS = ("leaving a node", "configuration", "restarts", "rolling update")
-"""The concerns that do something to living members."""
+"""The concerns that do something to running members."""
 FORMER = "00000000000000000000000000000000"
-"""Digest of a template that is not wanted any more."""
+"""Digest of a template that is outdated."""
 
 
 @dataclass(frozen=True)
@@ -108,12 +108,12 @@ ABSENT = One(pod="absent")
 
 @dataclass(frozen=True, kw_only=True)
 class World:
-    """What stands around the members.
+    """The environment of the members.
 
     ``spec`` is wanted, ``was`` (default: the same) was applied; ``options`` are configuration options by leaf key,
     ``had`` those at the time of the apply. ``live``: replicas of the StatefulSet where they are not those of ``was``.
     ``without``: names as ``Kind/name`` of children that do not exist; nothing was applied when it is ``"everything"``.
-    ``extra``: further children as manifests that somebody else made. ``dynamic``: Patroni's configuration beyond what
+    ``extra``: further children as manifests from other sources. ``dynamic``: Patroni's configuration beyond what
     ``was`` put there. ``patroni``: why it could not be asked. ``metadata`` of the resource; ``status`` its status.
     """
 
@@ -134,7 +134,7 @@ class World:
 
 
 def make_cluster(members: Sequence[One], **around: Any) -> Cluster:
-    """What the planner looks at. ``around``: fields of :class:`World`."""
+    """Build the planner's input. ``around``: fields of :class:`World`."""
     world = World(**around)
     observed = observe(members, world)
     config = configuration(**world.options)
@@ -163,7 +163,7 @@ def lines(made: Plan, *concerns: str) -> list[str]:
 
 
 def effects(made: Plan, *concerns: str) -> list[str]:
-    """What the plan changes, without reasons."""
+    """The plan's effects, without reasons."""
     return [
         step.describe()
         for section in made.sections
@@ -210,7 +210,7 @@ def applied(
     whole: Mapping[str, Any] | None = None,
     identity: Mapping[str, Any] | None = None,
 ) -> View:
-    """What the server serves after our apply. ``edited``: somebody took one of our fields over since.
+    """The stored object after our apply. ``edited``: another manager has taken one of our fields.
 
     ``whole``: what else is in the object. ``identity``: uid, version and generation.
     """
@@ -378,7 +378,7 @@ def member_of(ordinal: int, one: One) -> Member:
 
 
 def status_of(one: One, name: str, version: str) -> MemberStatus | None:
-    """What the member's own Patroni says; nothing while its container does not run."""
+    """The status from the member's own Patroni; nothing while its container is not running."""
     if not one.role or not one.answers or one.pod not in ("running", "terminating"):
         return None
     up = one.state in HEALTHY_STATES

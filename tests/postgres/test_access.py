@@ -141,7 +141,7 @@ async def test_what_leaves_the_list_is_taken_back_and_nothing_else(cluster: Clus
     await cluster.want(grants=on_tables("*", privileges=("DELETE", "SELECT")))
     assert await cluster.want(grants=on_tables("orders")) == [
         "revoke DELETE on all tables of schema data in database/shop from role/analyst",
-        "revoke SELECT on all tables of schema data in database/shop from role/analyst, but for orders",
+        "revoke SELECT on all tables of schema data in database/shop from role/analyst, except on orders",
     ]
     assert [await cluster.may("analyst", "SELECT", f"data.{table}") for table in ("orders", "items")] == [True, False]
     assert len(await cluster.want()) == 2
@@ -202,8 +202,8 @@ async def test_a_dropped_role_leaves_its_tables_to_the_owner_of_the_database(clu
     users = {"users": {"owner": []}, "databases": {"shop": "owner"}}
     assert await cluster.want(**users, removal={"roles": "drop"}) == [
         "alter role/app: NOLOGIN",
-        "give what role/app owns in database/shop to role/owner",
-        "take away what role/app may do in database/shop",
+        "reassign objects of role/app in database/shop to role/owner",
+        "revoke all privileges of role/app in database/shop",
         "drop role/app",
     ]
     assert await cluster.run("SELECT number FROM data.of_app", role="owner") == [(7,)]
@@ -224,7 +224,7 @@ async def test_nothing_goes_to_a_superuser(cluster: Cluster) -> None:
     await cluster.run("CREATE TABLE data.of_app ()", role="app")
     await cluster.run("ALTER DATABASE shop OWNER TO postgres")
     told = await cluster.want(databases={"shop": "owner"}, users={"owner": []}, removal={"roles": "drop"})
-    assert "to a superuser: REASSIGN OWNED" in told[-1]
+    assert "is a superuser; run REASSIGN OWNED" in told[-1]
 
 
 async def test_dropping_privileges_drops_no_table(cluster: Cluster) -> None:
@@ -242,17 +242,17 @@ async def test_a_database_is_closed_and_opened_again(cluster: Cluster) -> None:
     removal = {"databases": "disable"}
     await cluster.want(**USERS, removal=removal)
     assert await cluster.want(users=USERS["users"], removal=removal) == [
-        "let nobody connect to database/shop any more; its data stay"
+        "disallow connections to database/shop; its data is kept"
     ]
     assert await cluster.want(users=USERS["users"], removal=removal) == []
-    assert await cluster.want(**USERS, removal=removal) == ["let people connect to database/shop again"]
+    assert await cluster.want(**USERS, removal=removal) == ["allow connections to database/shop again"]
 
 
 async def test_data_go_only_with_the_second_word(cluster: Cluster) -> None:
     await cluster.conn.execute("CREATE DATABASE archive")
     await cluster.want(**USERS, removal={"databases": "drop"})
     assert await cluster.want(removal={"databases": "drop"}) == [
-        "drop database/shop is held back: its data stay until spec.removal.destroyDataOf names it"
+        "drop database/shop is held back: its data is kept until spec.removal.destroyDataOf names it"
     ]
     # A person made the archive: no manifest ever named it.
     both = {"databases": "drop", "destroyDataOf": ["shop", "archive"]}

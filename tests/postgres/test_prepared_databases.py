@@ -40,7 +40,7 @@ ROLES = ("bar_reader", "bar_writer")
 
 @pytest.fixture
 async def clean(conn: Connection) -> AsyncIterator[Connection]:
-    """A server with the role that may pass others on; afterwards without what the test made."""
+    """A server with the role that may grant others to others; afterwards without what the test made."""
     await conn.execute("CREATE ROLE admin CREATEDB")
     yield conn
     made = await fetch(conn, "SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
@@ -189,7 +189,7 @@ DRIFT = {
     "ALTER SCHEMA data OWNER TO admin": "make bar_data_owner the owner of schema data in database/bar",
     "REVOKE USAGE ON SCHEMA data FROM bar_reader": "grant on schema data of database/bar: USAGE to bar_reader",
     "ALTER DEFAULT PRIVILEGES FOR ROLE bar_data_owner IN SCHEMA data REVOKE SELECT ON TABLES FROM bar_reader": (
-        "share what bar_data_owner makes in schema data of database/bar with bar_reader"
+        "share objects that bar_data_owner creates in schema data of database/bar with bar_reader"
     ),
 }
 

@@ -14,7 +14,7 @@ from pgherd.ui.rendering import TEMPLATES, breakable
 
 @pytest.mark.parametrize("archived", [True, False])
 def test_the_archive_is_listed_or_said_to_be_missing(archived: bool) -> None:
-    stays = {"archive": "any moment since 2026-03-01T10:00:00Z can be restored"} if archived else {}
+    stays = {"archive": "any point in time since 2026-03-01T10:00:00Z can be restored"} if archived else {}
     outlook = DeletionOutlook(("PersistentVolumeClaim/pgdata-acid-shop-0",), stays, restorable=archived)
     shown = TEMPLATES.get_template("deletion.html").render(
         key=Key("default", "acid-shop"),
@@ -25,7 +25,7 @@ def test_the_archive_is_listed_or_said_to_be_missing(archived: bool) -> None:
         confirmation={},
         offers={"delete"},
     )
-    assert ("any moment since 01 Mar 10:00 can be restored" in shown) == archived
+    assert ("any point in time since 01 Mar 10:00 can be restored" in shown) == archived
     assert ("reports no archive" in shown) == (not archived)
     assert ("Stays" in shown) == archived
 

@@ -84,7 +84,7 @@ def _kind(step: Step) -> str:
 def in_words(seconds: float) -> str:
     """Format an estimate with suitable precision: ``5 s``, ``2 min``, ``1.5 h``."""
     if seconds < 1:
-        return "a moment"
+        return "< 1 s"
     if seconds < 90:
         return f"{seconds:.0f} s"
     return f"{seconds / 60:.0f} min" if seconds < 5400 else f"{seconds / 3600:.1f} h"

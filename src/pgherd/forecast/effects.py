@@ -175,7 +175,7 @@ def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBe
 
 def _report(world: World, operation: str, phase: str, member: str = "") -> None:
     """Set the upgrade report of ``member``, or of all pods."""
-    report = {"operation": operation, "phase": phase, "message": "nothing is in the way"}
+    report = {"operation": operation, "phase": phase, "message": "all checks passed"}
     text = msgspec.json.encode(report).decode()
     world.change_instances(
         lambda instance: _annotated(instance, REPORT, text) if member in ("", instance.name) else instance

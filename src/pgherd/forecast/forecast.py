@@ -134,7 +134,7 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
         elif not waiting.let_time_pass(world, plan):
             break
     else:
-        unforeseen.append(f"the forecast does not end; after {PASSES} passes the next step is: {_next(plan)}")
+        unforeseen.append(f"the forecast does not converge; after {PASSES} passes the next step is: {_next(plan)}")
     return Forecast(tuple(steps), (*waiting.blocked, *_pending_operations(world.observed)), tuple(unforeseen))
 
 
@@ -223,7 +223,7 @@ def _not_well(observed: Observed) -> dict[str, str]:
 
 
 def _next(plan: Plan) -> str:
-    return plan.effects[0].describe() if plan.effects else "none, and the members do not come to rest"
+    return plan.effects[0].describe() if plan.effects else "none, and the members do not settle"
 
 
 def _unknown(observed: Observed) -> list[str]:

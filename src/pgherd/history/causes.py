@@ -23,7 +23,7 @@ from pgherd.plan.plan import Plan
 
 HIDDEN = "…"
 """Placeholder for a value that may be secret."""
-NOT_SHOWN = "a value changed that no record shows, as those of variables and keys"
+NOT_SHOWN = "a redacted value changed, such as an environment variable or a key"
 
 
 @dataclass(frozen=True)

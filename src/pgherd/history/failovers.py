@@ -107,7 +107,7 @@ def _add(ledger: Ledger, change: TimelineChange, former: str, now: datetime) -> 
     lost = f" from {former}" if former not in ("", change.leader) else ""
     note = f"{change.leader or 'a member'} took over{lost} (timeline {change.timeline})"
     if former and former == change.leader:
-        note = f"{former} had stopped, and leads again (timeline {change.timeline})"
+        note = f"{former} stopped and became the leader again (timeline {change.timeline})"
     leaders = (Difference("leader", former, change.leader),) if former and change.leader else ()
     cause = Cause(Origin.FAILOVER, leaders, at=change.at, note=note)
     if (entry := ledger.open) is not None:

@@ -55,7 +55,7 @@ def line(step: RecordedStep) -> str:
 def outcome(entry: Entry) -> Iterator[str]:
     """Yield the duration, the write pause and any deviations from the forecast."""
     if entry.ended is None:
-        yield "it goes on"
+        yield "in progress"
         return
     if any(step.noticeable for step in entry.steps):
         yield f"it took {(entry.ended - entry.began).total_seconds():.0f} s; {_writes(entry)}"
@@ -67,12 +67,10 @@ def outcome(entry: Entry) -> Iterator[str]:
             more = (_failover(entry), *more)
         if not more and not fewer:
             yield (
-                "the steps that clients notice were those foretold"
-                if entry.forecast
-                else "clients noticed nothing, as foretold"
+                "the impact on clients matched the forecast" if entry.forecast else "no impact on clients, as forecast"
             )
-        yield from (f"not foretold: {words}" for words in more)
-        yield from (f"foretold, but not done so far: {words}" for words in fewer)
+        yield from (f"not in the forecast: {words}" for words in more)
+        yield from (f"forecast, but not done yet: {words}" for words in fewer)
     yield from (f"left waiting: {waiting}" for waiting in entry.waiting)
 
 
@@ -92,8 +90,8 @@ def _writes(entry: Entry) -> str:
     if entry.stopped:
         return "the database was stopped"
     if entry.paused is None:
-        return "for how long nobody could write was not measured"
-    return f"nobody could write for {entry.paused:g} s" if entry.paused else "writes went on"
+        return "the write pause was not measured"
+    return f"writes paused for {entry.paused:g} s" if entry.paused else "writes were not interrupted"
 
 
 def _cause(cause: Cause, shown: int) -> str:
@@ -101,9 +99,9 @@ def _cause(cause: Cause, shown: int) -> str:
         case Origin.CREATION:
             return "the cluster was created"
         case Origin.OPERATION:
-            return f"PostgresOperation {cause.note} asked for it"
+            return f"requested by PostgresOperation {cause.note}"
         case Origin.FAILOVER:
-            return cause.note if cause.led_before else f"failover that nobody asked for: {cause.note}"
+            return cause.note if cause.led_before else f"automatic failover: {cause.note}"
     changes = [str(change) for change in cause.changes[:shown]]
     more = f" and {len(cause.changes) - shown} more" if len(cause.changes) > shown else ""
     whose = "the operator's " if cause.origin is Origin.CONFIGURATION else ""

@@ -23,8 +23,8 @@ from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.steps import Apply, Manifest, Step
 
 MISSING = "it does not exist"
-CHANGED = "what is wanted changed"
-EDITED = "somebody changed a field that pgherd owns"
+CHANGED = "the desired state changed"
+EDITED = "a field that pgherd owns was changed externally"
 
 
 def difference(current: View | None, manifest: Manifest, learned: Container[fingerprint.Learned] = ()) -> str:
@@ -56,7 +56,7 @@ def is_foreign(current: View) -> bool:
 
 def taken_over_reason(differences: Iterable[str]) -> str:
     """Return the reason for writing an object of the Zalando operator."""
-    return f"taken over from the former operator, and different: {', '.join(differences)}"
+    return f"taken over from the Zalando operator; differences: {', '.join(differences)}"
 
 
 def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:

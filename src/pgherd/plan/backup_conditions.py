@@ -27,7 +27,7 @@ def archive_conditions(observed: Observed, former: Former) -> Sequence[DerivedCo
     patroni, kinds = observed.patroni, (ConditionType.ARCHIVING, ConditionType.BACKED_UP)
     if isinstance(patroni, Unknown):
         known = {condition.get("type") for condition in former.get("conditions") or ()}
-        message = "Patroni could not be asked"
+        message = "Patroni is unreachable"
         return [DerivedCondition(kind, None, Reason.UNKNOWN, message) for kind in kinds if kind in known]
     archive = archive_of(patroni.members)
     return () if archive is None else (_archiving(archive, _fills(observed)), _backed_up(archive))
@@ -57,16 +57,16 @@ def _backed_up(archive: Archive) -> DerivedCondition:
     kind = ConditionType.BACKED_UP
     restorable = _restorable(archive)
     if archive.off:
-        message = f"{OFF}, and no base backup is made"
+        message = f"{OFF}, and no base backup is taken"
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, "; ".join(filter(None, (message, restorable))))
     if archive.unsaved:
         message = "; ".join(filter(None, (archive.unsaved, restorable)))
         return DerivedCondition(kind, False, Reason.BACKUP_FAILED, message)
     if not restorable:
         return DerivedCondition(kind, False, Reason.NO_BACKUP, "the first base backup is not finished")
-    message = f"{restorable}; the newest base backup is of {archive.backup}"
+    message = f"{restorable}; the newest base backup is from {archive.backup}"
     if archive.full_because:
-        message += f". It is a full one, because no increment could be made: {archive.full_because}"
+        message += f". It is a full backup because an incremental one was not possible: {archive.full_because}"
     if archive.settings:
         message += f". {archive.settings}"
     return DerivedCondition(kind, True, Reason.RESTORABLE, message)
@@ -78,7 +78,7 @@ def _restorable(archive: Archive) -> str:
         return ""
     until = " until archiving was switched off" if archive.off else ""
     gaps = " and ".join(f"from {begin} to {end}" for begin, end in archive.gaps)
-    return f"any moment since {archive.since}{until} can be restored{f', except {gaps}' if gaps else ''}"
+    return f"any point in time since {archive.since}{until} can be restored{f', except {gaps}' if gaps else ''}"
 
 
 def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCondition]:
@@ -95,10 +95,10 @@ def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCond
     tried, succeeded = job.status.last_schedule_time, job.status.last_successful_time
     if archive and archive.backup and tried >= archive.backup:
         if succeeded >= tried:
-            message = f"the base backup of {archive.backup} was restored and is whole"
+            message = f"the base backup of {archive.backup} was restored and verified"
             return (DerivedCondition(kind, True, Reason.PROVED, message),)
         if not job.status.active:
-            message = f"the newest base backup is not proved; pgherd backups {observed.key.name} says why"
+            message = f"the newest base backup failed its restore test; see pgherd backups {observed.key.name}"
             return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
     return [
         DerivedCondition(kind, known["status"] == "True", Reason(known["reason"]), known["message"])
@@ -119,7 +119,7 @@ def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
         made = f"the last logical backup was finished at {last}" if last else ""
         if began > last and not job.status.active:
             log = f"kubectl logs -n {job.metadata.namespace} -l job-name --prefix names the reason"
-            message = "; ".join(filter(None, (f"that of {began} failed", made, log)))
+            message = "; ".join(filter(None, (f"the logical backup of {began} failed", made, log)))
             yield DerivedCondition(kind, False, Reason.DUMP_FAILED, message)
         elif made:
             yield DerivedCondition(kind, True, Reason.DUMP_COMPLETE, made)

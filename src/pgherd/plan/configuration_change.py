@@ -22,7 +22,7 @@ from pgherd.plan.comparison.template import images, template_digest
 from pgherd.plan.members.discovery import moves
 
 RENAMED = (
-    "Credential Secrets get new names and keep their passwords. The Secrets with the former names stay, and pgherd "
+    "Credential Secrets get new names and keep their passwords. The Secrets with the old names stay, and pgherd "
     "copies each new password to them. Delete them when no application reads them"
 )
 

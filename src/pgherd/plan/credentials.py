@@ -17,7 +17,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
 
 FormerSecrets = Mapping[str, Sequence[SecretObject]]
-"""Role → its Secrets under former names or in a former namespace, the newest first."""
+"""Role → its Secrets under previous names or in a previous namespace, the newest first."""
 
 
 def former_secrets(observed: Observed, wanted: Iterable[RoleSecret]) -> FormerSecrets:
@@ -73,11 +73,11 @@ def credential(
         known = _renamed(role_secret, former) or _moved(observed, role_secret) or _of_source(observed, role_secret)
         return known or Credential(username=role_secret.role, password=draw(), stored=False)
     if owner := _owner(observed, secret, config):
-        cure = f"name the role otherwise, or, if {owner} is gone, remove the annotation {CLUSTER} of the Secret"
+        cure = f"rename the role or, if {owner} no longer exists, remove the annotation {CLUSTER} from the Secret"
         return _fault(observed, role_secret, f"belongs to {owner}", cure)
     password = secret.data.get("password")
     if not password:
-        cure = "put the password there, or delete the Secret and a new one is drawn"
+        cure = "set the password, or delete the Secret to generate a new one"
         return _fault(
             observed, role_secret, f"is missing or empty, so role {role_secret.role} is left as it is", cure, "password"
         )

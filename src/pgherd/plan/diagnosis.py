@@ -17,7 +17,7 @@ def state(observed: Observed, instance: Instance) -> str:
         return found
     if instance.member is None:
         return "not known to Patroni"
-    copying = "copies its data" if instance.member.copying else ""
+    copying = "copying its data" if instance.member.copying else ""
     return instance.member.waits_for_copy or copying or instance.member.state
 
 

@@ -15,7 +15,7 @@ NEEDED = ("Pod", "StatefulSet", "PersistentVolumeClaim")
 def without_rights(observed: Observed) -> Plan | None:
     """Return a plan that reports the missing permissions; None if all essential kinds can be read."""
     blocked = tuple(
-        Blocked("everything", f"{kind} objects cannot be seen: {observed.unread[kind]}", alarm=True)
+        Blocked("everything", f"{kind} objects cannot be read: {observed.unread[kind]}", alarm=True)
         for kind in NEEDED
         if kind in observed.unread
     )

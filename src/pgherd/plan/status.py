@@ -165,22 +165,22 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
     kind, observed = ConditionType.READY, facts.observed
     if facts.wanted == 0:
         if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
-            message = f"the cluster sleeps (spec.hibernated); pgherd wake {observed.key.name} starts it"
+            message = f"the cluster is hibernated (spec.hibernated); pgherd wake {observed.key.name} starts it"
             return DerivedCondition(kind, False, Reason.HIBERNATED, message)
         return DerivedCondition(kind, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
     primary = _primary(observed)
     if primary is None:
         if observed.named.missing and not any(instance.running for instance in observed.instances):
             return DerivedCondition(kind, False, Reason.OBJECT_MISSING, str(observed.named.missing))
-        lacking = "no member leads the standby cluster" if _is_standby(facts) else "no member takes writes"
+        lacking = "the standby cluster has no leader" if _is_standby(facts) else "no member accepts writes"
         if copying := _copying(facts):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
         if causes := causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
             lacking += (
-                "; Patroni has found no member that may lead. If it stays so, pgherd failover "
-                f"{observed.key.name} --to MEMBER gives one the leadership, and says first what would be lost"
+                "; Patroni has found no member that it can promote. If this persists, pgherd failover "
+                f"{observed.key.name} --to MEMBER shows what would be lost and then promotes that member"
             )
         if observed.leader is not None and observed.leader.refuses_writes:
             lacking = f"{observed.leader.name} was promoted, but its server is still in recovery and refuses writes"
@@ -188,12 +188,12 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED
     pending = pending or any(isinstance(step, SqlStep) for step in facts.plan.steps)
     if pending and not facts.was_ready and not facts.created:
-        return DerivedCondition(kind, False, Reason.DATABASES_PENDING, "roles and databases are not made yet")
+        return DerivedCondition(kind, False, Reason.DATABASES_PENDING, "roles and databases have not been created yet")
     volume = data_volume(primary.member)
     if volume is not None and volume.read_only:
-        message = f"{primary.name} only reads: {why_read_only(observed, primary)}"
+        message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
-    role = "leads the standby cluster" if _is_standby(facts, primary) else "takes writes"
+    role = "is the standby leader" if _is_standby(facts, primary) else "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
 
 
@@ -270,7 +270,7 @@ def _several_primaries(observed: Observed) -> str:
     """Report a split brain, in which the writes to all but one primary are lost; empty if there is none."""
     primaries = {instance.name for instance in observed.instances if _calls_itself_primary(instance)}
     primaries |= {instance.name for instance in former_primaries(observed)}
-    return f"{' and '.join(sorted(primaries))} call themselves primary" if len(primaries) > 1 else ""
+    return f"{' and '.join(sorted(primaries))} each claim to be the primary" if len(primaries) > 1 else ""
 
 
 def _calls_itself_primary(instance: Instance) -> bool:
@@ -280,9 +280,9 @@ def _calls_itself_primary(instance: Instance) -> bool:
 def _paused(facts: StatusFacts) -> DerivedCondition:
     patroni = facts.observed.patroni
     if isinstance(patroni, Unknown):
-        return DerivedCondition(ConditionType.PAUSED, None, Reason.UNKNOWN, "Patroni could not be asked")
+        return DerivedCondition(ConditionType.PAUSED, None, Reason.UNKNOWN, "Patroni is unreachable")
     if patroni.paused:
-        message = "Patroni is paused: nobody takes over when the primary fails; patronictl resume ends it"
+        message = "Patroni is paused: automatic failover is off until you run patronictl resume"
         return DerivedCondition(ConditionType.PAUSED, True, Reason.MAINTENANCE_MODE, message)
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 

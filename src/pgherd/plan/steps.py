@@ -179,7 +179,7 @@ class Delete(Step):
         return Impact.DESTROY if self.destroys_data else Impact.NONE
 
     def describe(self) -> str:
-        return f"delete {self.subject}{f', {self.leaves} go on' if self.leaves else ''}"
+        return f"delete {self.subject}{f', {self.leaves} keep running' if self.leaves else ''}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -266,7 +266,7 @@ class DrawLogin(Step):
         return f"Secret/{self.secret}"
 
     def describe(self) -> str:
-        return f"draw a new password for {'' if self.login == self.role else f'login {self.login} of '}role/{self.role}"
+        return f"generate a password for {'' if self.login == self.role else f'login {self.login} of '}role/{self.role}"
 
 
 @dataclass(frozen=True, kw_only=True)

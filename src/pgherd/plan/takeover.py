@@ -51,7 +51,7 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
         pods = tuple((instance.name, instance.uid) for instance in unmarked_pods(cluster, current))
     if adoptions:
         yield Adopt(
-            reason="the former operator made them, and they are as wanted",
+            reason="the Zalando operator created them, and they match the desired state",
             cluster=cluster.observed.key.name,
             namespace=cluster.observed.key.namespace,
             adoptions=tuple(adoptions),
@@ -114,7 +114,7 @@ def plan_marks(cluster: Cluster) -> Iterator[Step]:
             else {TEMPLATE_DIGEST: digest}
         )
         yield PatchObject(
-            reason=f"it was made from another template: {', '.join(reasons)}" if reasons else "it is as wanted",
+            reason=f"it was created from another template: {', '.join(reasons)}" if reasons else "it is up to date",
             kind="Pod",
             namespace=cluster.observed.key.namespace,
             name=instance.name,

@@ -17,7 +17,7 @@ def plan_event_streams(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the event streams. If the operator cannot list them, report ``spec.streams`` as blocked."""
     if reason := cluster.observed.unread.get("FabricEventStream"):
         if cluster.postgresql.spec.streams:
-            yield Blocked("spec.streams", f"FabricEventStream objects cannot be seen: {reason}")
+            yield Blocked("spec.streams", f"FabricEventStream objects cannot be read: {reason}")
         return
     if not cluster.context.event_streams_installed:
         return

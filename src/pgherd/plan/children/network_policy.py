@@ -24,8 +24,8 @@ def plan_network_policy(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield from plan_apply(cluster, desired_network_policy(cluster.context))
     elif enabled:
         yield Blocked(
-            "limit who reaches the cluster",
-            "the operator is in no pod and would be kept out; name its addresses in network_policy_operators",
+            "restrict network access to the cluster",
+            "the operator runs outside a pod and would be locked out; add its addresses to network_policy_operators",
         )
     elif present is not None and present.metadata.ownership and not present.metadata.deleting:
         yield Delete(

@@ -26,7 +26,7 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
             continue
         if view.metadata.ownership or view.metadata.adoptable:
             yield Delete(
-                reason="the manifest does not ask for it any more",
+                reason="the manifest no longer needs it",
                 kind=child.kind,
                 namespace=view.metadata.namespace,
                 name=child.name,

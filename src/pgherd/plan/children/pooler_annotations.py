@@ -28,7 +28,7 @@ RECORD = "pgherd.io/pod-annotations"
 
 
 def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
-    """Patch the pods whose annotations differ from the wanted ones."""
+    """Patch the pods whose annotations differ from the desired ones."""
     if runs_beside_postgresql(cluster.context) or unknown_users(cluster.context):
         return
     for role in poolers(cluster.context):

@@ -32,7 +32,7 @@ LOOK_AGAIN = 10.0
 def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the poolers. They stay unchanged while their users are unknown or hibernation is starting."""
     if cluster.postgresql.spec.hibernated and cluster.observed.instances:
-        yield Wait(reason="poolers end after the last member", seconds=LOOK_AGAIN)
+        yield Wait(reason="poolers stop after the last member", seconds=LOOK_AGAIN)
         return
     reason = unknown_users(cluster.context)
     for role in poolers(cluster.context):
@@ -41,7 +41,7 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
             continue
         for manifest in desired_pooler(cluster.context, role):
             if manifest["kind"] == "Service" and (missing := _missing_pods(cluster, role)):
-                yield Blocked(f"lead the clients of {manifest['metadata']['name']} to other pods", missing)
+                yield Blocked(f"switch Service/{manifest['metadata']['name']} to the new pods", missing)
                 continue
             if manifest["kind"] == "Deployment":
                 manifest = with_present_annotations(cluster, manifest)

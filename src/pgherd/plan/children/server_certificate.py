@@ -42,7 +42,7 @@ class MakeCertificate(Step):
         return f"Secret/{self.secret['metadata']['name']}"
 
     def describe(self) -> str:
-        return f"make a certificate for {self.hosts[0]} in {self.subject}"
+        return f"issue a certificate for {self.hosts[0]} in {self.subject}"
 
 
 def plan_server_certificate(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -53,8 +53,8 @@ def plan_server_certificate(cluster: Cluster) -> Iterator[Step | Blocked]:
     name = secret["metadata"]["name"]
     current = cluster.observed.child("Secret", name)
     if current is not None and HOSTS not in current.metadata.annotations:
-        cure = "pgherd did not make that Secret. Cure: name it in spec.tls.secretName, or delete it"
-        yield Blocked(f"make a certificate in Secret/{name}", cure)
+        cure = "pgherd did not create that Secret. To fix: name it in spec.tls.secretName, or delete it"
+        yield Blocked(f"issue a certificate in Secret/{name}", cure)
         return
     reason = due(current.metadata.annotations, hosts, cluster.now) if current is not None else MISSING
     if reason:

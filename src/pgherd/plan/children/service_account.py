@@ -22,6 +22,6 @@ def plan_surroundings(cluster: Cluster) -> Iterator[Step | Blocked]:
     for manifest in desired_shared(cluster.context):
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         if reason := cluster.observed.unread.get(kind):
-            yield Blocked(f"{kind}/{name}", f"whether it exists is not known ({reason})")
+            yield Blocked(f"{kind}/{name}", f"cannot check whether it exists ({reason})")
         elif name not in cluster.observed.surroundings.get(kind, frozenset()):
             yield Apply(reason=MISSING, manifest=manifest)

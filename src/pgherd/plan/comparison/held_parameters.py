@@ -16,7 +16,7 @@ from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed
 from pgherd.fields.paths import shown
 
-KEPT = "the cluster keeps its present value"
+KEPT = "the cluster keeps its current value"
 
 
 def with_held_parameters(observed: Observed, ctx: Context) -> Context:

@@ -59,7 +59,7 @@ class RevokePrivileges(PrivilegeStep):
     keeps: tuple[str, ...] = ()
 
     def describe(self) -> str:
-        keeps = f", but for {', '.join(self.keeps)}" if self.keeps else ""
+        keeps = f", except on {', '.join(self.keeps)}" if self.keeps else ""
         return f"revoke {', '.join(self.privileges)} on {self.place} from role/{self.role}{keeps}"
 
 
@@ -77,7 +77,7 @@ class DropPrivileges(RoleStep):
         return self.database
 
     def describe(self) -> str:
-        return f"take away what {self.subject} may do in database/{self.database}"
+        return f"revoke all privileges of {self.subject} in database/{self.database}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -96,7 +96,7 @@ class CloseDatabase(WholeDatabaseStep):
     """``ALLOW_CONNECTIONS false``. Existing sessions continue."""
 
     def describe(self) -> str:
-        return f"let nobody connect to {self.subject} any more; its data stay"
+        return f"disallow connections to {self.subject}; its data is kept"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -104,7 +104,7 @@ class OpenDatabase(WholeDatabaseStep):
     """``ALLOW_CONNECTIONS true``."""
 
     def describe(self) -> str:
-        return f"let people connect to {self.subject} again"
+        return f"allow connections to {self.subject} again"
 
 
 @dataclass(frozen=True, kw_only=True)

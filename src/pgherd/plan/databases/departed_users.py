@@ -39,7 +39,7 @@ def plan_former_members(cluster: Cluster) -> Iterator[Step | Blocked]:
         return
     teams = cluster.context.teams
     if teams.doubts:
-        what = f"take the login from {_listed(leaving)}"
+        what = f"disable the login of {_listed(leaving)}"
         yield Blocked(what, "; ".join(teams.doubts), seconds=LOOK_AGAIN, read_again=True)
         return
     named = frozenset() if teams.asks_api else teams.additional.named
@@ -52,25 +52,25 @@ def _few_at_a_time(
     cluster: Cluster, catalogs: Catalogs, leaving: list[RoleFacts], members: int
 ) -> Iterator[Step | Blocked]:
     """Disable logins within the safety limits. ``members`` is the total number of team members."""
-    what = f"take the login from {_listed(leaving)}"
+    what = f"disable the login of {_listed(leaving)}"
     if unconfirmed := cluster.context.teams.unconfirmed:
         yield Blocked(what, unconfirmed, seconds=LOOK_AGAIN, read_again=True)
         return
     if len(leaving) > 1 and 2 * len(leaving) > members:
-        why = f"{len(leaving)} of {members} people would lose it at once; if that is right, do it by hand: "
+        why = f"{len(leaving)} of {members} users would be locked out at once; if this is intended, run: "
         yield Blocked(what, f"{why}ALTER ROLE … NOLOGIN", alarm=True)
         return
     now = max(0, PER_HOUR - _in_the_last_hour(cluster, catalogs))
     yield from (_retire(cluster, catalogs, role) for role in leaving[:now])
     if leaving[now:]:
-        why = f"no more than {PER_HOUR} people lose it in an hour"
-        yield Blocked(f"take the login from {_listed(leaving[now:])}", why, seconds=LOOK_AGAIN, read_again=True)
+        why = f"at most {PER_HOUR} logins are disabled per hour"
+        yield Blocked(f"disable the login of {_listed(leaving[now:])}", why, seconds=LOOK_AGAIN, read_again=True)
 
 
 def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
     former = f"{role.name}{cluster.config.teams_api.role_deletion_suffix}"
     return RetireLogin(
-        reason=f"{role.name} was in team {role.settings[TEAM]}, and is in no team that uses this cluster any more",
+        reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,
         name=role.name if former in catalogs.roles or len(former.encode()) > 63 else former,
         moment=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),

@@ -90,7 +90,7 @@ def _taken(ctx: Context, catalogs: Catalogs, known: Facts, grants: list[Grant]) 
         grants_here = tuple(same)
         facts = [known[grant] for grant in grants_here if grant in known]
         yield RevokePrivileges(
-            reason="spec.grants does not list it any more",
+            reason="spec.grants no longer lists it",
             database=place.database,
             role=place.role,
             privileges=tuple(grant.privilege for grant in grants_here),

@@ -27,7 +27,7 @@ def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
         if objection := _objection(cluster, pending, until):
             yield _answer(cluster, pending, "Denied", objection)
         elif newest[pending.user] is not pending:
-            yield _answer(cluster, pending, "Denied", "a newer request of the same user counts")
+            yield _answer(cluster, pending, "Denied", "superseded by a newer request from the same user")
         elif isinstance(cluster.observed.catalogs, Catalogs):
             yield _next(cluster, pending, until, cluster.observed.catalogs)
 
@@ -55,9 +55,9 @@ def _objection(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:
         key = cluster.observed.key
         return f"{pending.user} may not create postgresqls/login for {key}; a Role has to allow it"
     if "\0" in pending.user or not pending.user:
-        return "such a user name is no role name"
+        return "the user name is not a valid role name"
     if cluster.context.is_standby:
-        return "a standby cluster has the roles of its source; ask there"
+        return "a standby cluster has the roles of its source; request the login there"
     return "the request is too old; ask again" if cluster.now >= until else ""
 
 

@@ -43,7 +43,7 @@ def lookup_changes(lookup: WantedLookup, catalogs: Catalogs, *, role_comes: bool
             yield Blocked(f"the poolers' lookup function in database/{name}", contents.reason, read_again=True)
         elif contents.lookup is not None and (problem := _problem(contents.lookup)):
             yield InstallLookup(
-                reason=f"{problem}; poolers ask for passwords with it",
+                reason=f"{problem}; poolers need it to look up passwords",
                 database=name,
                 schema=lookup.schema,
                 role=lookup.role,
@@ -55,16 +55,16 @@ def lookup_changes(lookup: WantedLookup, catalogs: Catalogs, *, role_comes: bool
 def _problem(facts: LookupFacts) -> str:
     function = facts.function
     if facts.intruders:
-        return f"{', '.join(facts.intruders)} may put another function in its place"
+        return f"{', '.join(facts.intruders)} could replace the function"
     if function is None:
         return "the function does not exist"
     if _is_in_the_way(function):
-        return "a function of this name is there and is not the operator's"
+        return "the existing function with this name is not the operator's"
     attributes = (function.language, function.source, function.settings, function.definer)
     if attributes != (pooler_lookup.LANGUAGE, pooler_lookup.SOURCE, pooler_lookup.SETTINGS, True):
-        return "the function is another than this version's"
+        return "the function differs from this release's definition"
     if function.public:
-        return "everybody may call the function"
+        return "PUBLIC may call the function"
     return "" if function.callable and facts.schema else "the pooler's role may not call the function"
 
 

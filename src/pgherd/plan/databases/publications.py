@@ -89,8 +89,6 @@ def _changes(database: str, publications: WantedPublications, contents: Contents
                 reason="it does not exist, and spec.streams needs it", database=database, name=name, tables=listed
             )
         elif existing.tables != tables or existing.publishes != PUBLISHED:
-            yield AlterPublication(
-                reason="it publishes something else than spec.streams says", database=database, name=name, tables=listed
-            )
+            yield AlterPublication(reason="it does not match spec.streams", database=database, name=name, tables=listed)
     for name in sorted(set(contents.publications) - set(publications)):
-        yield DropPublication(reason="spec.streams does not ask for it any more", database=database, name=name)
+        yield DropPublication(reason="spec.streams no longer needs it", database=database, name=name)

@@ -26,7 +26,7 @@ from pgherd.plan.steps import Step
 
 LOOK_AGAIN = 310.0
 """Seconds; slightly longer than the interval at which teams are read (:mod:`pgherd.observe.teams`)."""
-_REASON = "it left the manifest, and spec.removal says {}"
+_REASON = "it was removed from the manifest, and spec.removal says {}"
 
 
 def plan_removal(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -62,7 +62,7 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
         elif wish == DROP and name in destroyed:
             yield DropDatabase(reason=f"{reason}, and destroyDataOf names it", database=name)
         elif wish == DROP:
-            yield Blocked(f"drop database/{name}", "its data stay until spec.removal.destroyDataOf names it")
+            yield Blocked(f"drop database/{name}", "its data is kept until spec.removal.destroyDataOf names it")
 
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
@@ -89,7 +89,7 @@ def _drop(role: RoleFacts, catalogs: Catalogs, reason: str) -> Iterator[Step | B
     for database in sorted(role.owns_in):
         heir = catalogs.databases.get(database)
         if heir is None or heir.owner_is_superuser:
-            why = f"something in database {database} belongs to it, and the database to a superuser: REASSIGN OWNED"
+            why = f"it owns objects in database {database}, whose owner is a superuser; run REASSIGN OWNED"
             yield Blocked(what, why, read_again=True)
             return
         yield HandOver(reason=reason, role=role.name, heir=heir.owner, database=database)

@@ -112,7 +112,7 @@ def _alter(role: WantedRole, existing: RoleFacts, method: str) -> Iterator[Step]
     missing = sorted(flag for flag in role.flags if not _has(existing, flag))
     outdated = _password_problem(role, existing, method)
     if missing or outdated:
-        flags = f"the manifest or its kind asks for {', '.join(missing)}" if missing else ""
+        flags = f"the role needs {', '.join(missing)}" if missing else ""
         yield AlterRole(
             reason="; ".join(filter(None, (flags, outdated))),
             role=role.name,
@@ -133,7 +133,7 @@ def _password_problem(role: WantedRole, existing: RoleFacts, method: str) -> str
     if existing.verifier is None:
         return "it has no password"
     if not existing.password_fits:
-        return "its password is changed" if role.unused else "its password is not the one in its Secret"
+        return "its password is being rotated" if role.unused else "its password is not the one in its Secret"
     if existing.verifier.method != method and not method_of(role.password.reveal()):
         return f"passwords are to be stored as {method}"
     return ""
@@ -156,7 +156,7 @@ def _memberships(role: WantedRole, catalogs: Catalogs, available: frozenset[str]
             continue
         if group_facts is not None and group_facts.is_member_of(role.name):
             yield RevokeMembership(
-                reason=f"{role.name} is to be a member of {group}, and both at once is a circle",
+                reason=f"{role.name} must be a member of {group}, and memberships cannot be circular",
                 role=group,
                 group=role.name,
             )
@@ -188,7 +188,7 @@ def _administrator(role: WantedRole, catalogs: Catalogs, available: frozenset[st
         return
     option = "" if role.origin is RoleOrigin.PREPARED else " (enable_admin_role_for_users)"
     yield GrantMembership(
-        reason=f"members of {role.admin} may pass {role.name} on{option}",
+        reason=f"members of {role.admin} may grant {role.name} to others{option}",
         role=role.admin,
         group=role.name,
         admin=True,

@@ -68,7 +68,7 @@ def draw_login(cluster: Cluster, secret: RoleSecret, credential: Credential, rea
         login = new_login(secret.role, credential.username, cluster.now.date())
     what = f"rotate role/{secret.role}"
     if len(login) > _LONGEST_NAME:
-        return Blocked(what, f"{login} is no role name, because it is too long; rotate it in place")
+        return Blocked(what, f"{login} is too long for a role name; rotate it in place")
     if login != secret.role and login in cluster.roles.roles:
         return Blocked(what, f"{login} is the name of another role; rename that one")
     return DrawLogin(
@@ -90,13 +90,11 @@ def _due(cluster: Cluster, secret: RoleSecret, credential: Credential) -> str:
     """Why the role rotates now; empty when it does not."""
     kind = rotation(cluster.context, secret)
     if kind is not Rotation.NEW_LOGIN and login_date(secret.role, credential.username):
-        return (
-            f"{credential.username} is a rotated login, and the role {'keeps its name' if kind else 'rotates no more'}"
-        )
+        return f"{credential.username} is a rotated login; the role {'keeps its name' if kind else 'is not rotated'}"
     date = _date(credential)
     if kind is None or date is None or cluster.now < date:
         return ""
-    return f"its password was to be changed by {credential.next_rotation}"
+    return f"its password rotation was due at {credential.next_rotation}"
 
 
 def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> Iterator[Step]:
@@ -140,7 +138,7 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
     elif cluster.context.credentials[secret.role].next_rotation is not None:
         content["nextRotation"] = ""
     return PublishLogin(
-        reason="the database lets it in",
+        reason="the database accepts the new login",
         kind="Secret",
         namespace=secret.namespace,
         name=secret.name,
@@ -167,10 +165,10 @@ def plan_former_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:
-    reason = f"role {role} logs in with another name since then, and the retention is over"
+    reason = f"role {role} has a newer login, and the retention period is over"
     if login.needed_in:
         database = min(login.needed_in)
-        why = f"it has rights or default privileges of its own in database {database}; take them away there: DROP OWNED"
+        why = f"it has its own privileges or default privileges in database {database}; revoke them with DROP OWNED"
         yield Blocked(f"drop role/{login.name}", why)
     elif login.owns_in:
         for database in sorted(login.owns_in):

@@ -105,7 +105,7 @@ class AlterDefaultPrivileges(ContentStep):
     def describe(self) -> str:
         place = f"in schema {self.schema} of" if self.schema else "in"
         roles = ", ".join(sorted({privilege.role for privilege in self.granted}))
-        return f"share what {self.creator} makes {place} database/{self.database} with {roles}"
+        return f"share objects that {self.creator} creates {place} database/{self.database} with {roles}"
 
 
 @dataclass(frozen=True, kw_only=True)

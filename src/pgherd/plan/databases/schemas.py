@@ -68,7 +68,7 @@ def _changes(
         missing = {one for one in privileges - existing.defaults.get(creator, frozenset()) if one.role in roles}
         if missing and creator.role in roles:
             yield AlterDefaultPrivileges(
-                reason=f"{wanted.source} says who reads and writes what {creator.role} makes",
+                reason=f"{wanted.source} defines default privileges for objects of {creator.role}",
                 database=database,
                 creator=creator.role,
                 schema=creator.schema,
@@ -105,7 +105,7 @@ def _schema(
     missing = {(role, privilege) for role, privilege in wanted.granted - granted if role in roles}
     if missing:
         yield GrantOnSchema(
-            reason=f"{wanted.source} lets them in",
+            reason=f"{wanted.source} grants them access",
             database=database,
             schema=wanted.name,
             granted=tuple(sorted(missing)),
@@ -121,7 +121,7 @@ def _extension(
         return
     if existing.available not in ("", existing.version) and name not in UPDATED_BY_HAND:
         yield UpdateExtension(
-            reason=f"it has version {existing.version}, and the server's programs are newer",
+            reason=f"it has version {existing.version}, and the server has a newer one",
             database=database,
             extension=name,
             version=existing.available,
@@ -130,5 +130,5 @@ def _extension(
         reason = f"it is in schema {existing.schema}, and {source} says {schema}"
         yield MoveExtension(reason=reason, database=database, extension=name, schema=schema)
     elif existing.schema != schema:
-        because = f"it is in schema {existing.schema} and cannot be moved; write {existing.schema}, or create it anew"
+        because = f"it is in schema {existing.schema} and cannot be moved; specify {existing.schema}, or recreate it"
         yield Blocked(source, because, read_again=True)

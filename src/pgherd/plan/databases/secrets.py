@@ -96,13 +96,13 @@ def _former(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
     if present is None or login is None:
         return
     if REPLACED_BY in present.metadata.annotations:
-        yield _patch(present, {"metadata": {"annotations": {REPLACED_BY: None}}}, "its name is wanted again", "unmark")
+        yield _patch(present, {"metadata": {"annotations": {REPLACED_BY: None}}}, "its name is in use again", "unmark")
     for former in cluster.former_secrets.get(secret.role, ()):
         data = {"username": encoded(login.username), "password": encoded_secret(login.password)}
         marked = former.metadata.annotations.get(REPLACED_BY) == secret.name
         if not marked or not same_data(former.data, {"data": data}):
             patch = {"metadata": {"annotations": {REPLACED_BY: secret.name}}, "data": data}
-            yield _patch(former, patch, f"{secret.name} replaced it", "copy the present login")
+            yield _patch(former, patch, f"{secret.name} replaced it", "copy the current login")
 
 
 def _patch(secret: View, patch: Manifest, reason: str, what: str) -> PatchObject:

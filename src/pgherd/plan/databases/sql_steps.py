@@ -123,7 +123,7 @@ class RevokeMembership(RoleStep):
     group: str
 
     def describe(self) -> str:
-        return f"end the membership of {self.subject} in role/{self.group}"
+        return f"revoke the membership of {self.subject} in role/{self.group}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -153,7 +153,7 @@ class HandOver(RoleStep):
         return frozenset({self.subject, role_subject(self.heir)})
 
     def describe(self) -> str:
-        return f"give what {self.subject} owns in database/{self.database} to role/{self.heir}"
+        return f"reassign objects of {self.subject} in database/{self.database} to role/{self.heir}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -179,7 +179,7 @@ class RetireLogin(RoleStep):
 
     def describe(self) -> str:
         renamed = f", and name it {self.name}" if self.name != self.role else ""
-        return f"take the login from {self.subject}{renamed}"
+        return f"disable the login of {self.subject}{renamed}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -197,7 +197,7 @@ class RestoreLogin(RoleStep):
         return self.subject
 
     def describe(self) -> str:
-        return f"give {self.subject} its name and its login back (now {self.present})"
+        return f"restore the name and login of {self.subject} (now {self.present})"
 
 
 @dataclass(frozen=True, kw_only=True)

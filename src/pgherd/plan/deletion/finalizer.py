@@ -22,7 +22,9 @@ def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
     if is_enabled == (FINALIZER in present):
         return
     yield PatchObject(
-        reason="it goes by itself" if is_look else f"enable_finalizers is {'on' if is_enabled else 'off'}",
+        reason="temporary clone, deleted when it expires"
+        if is_look
+        else f"enable_finalizers is {'on' if is_enabled else 'off'}",
         kind="postgresql",
         namespace=cluster.observed.key.namespace,
         name=cluster.observed.key.name,

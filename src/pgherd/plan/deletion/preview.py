@@ -13,7 +13,7 @@ from pgherd.plan.deletion.tear_down import groups, members_of, protection, stays
 from pgherd.plan.plan import Blocked
 
 CLAIM, SECRET, ARCHIVE = "PersistentVolumeClaim", "Secret", "archive"
-NOT_OURS = "pgherd did not make it"
+NOT_OURS = "pgherd did not create it"
 
 
 @dataclass(frozen=True)
@@ -35,13 +35,13 @@ class DeletionOutlook:
     def data(self) -> str:
         """A sentence that tells the user whether the data is kept."""
         if self.unread:
-            return f"Its data may be lost: its volumes cannot be seen from here ({self.unread})."
+            return f"Its data may be lost: its volumes cannot be listed ({self.unread})."
         lost, kept = _volumes(self.goes), _volumes(self.stays)
         if lost and self.restorable:
             return f"{lost} with its data will be deleted. A new cluster can be restored from the archive."
         if lost:
-            return f"The data on {lost} are lost."
-        return f"Its data stay, on {kept}." if kept else "It has no volumes."
+            return f"The data on {lost} will be lost."
+        return f"Its data is kept on {kept}." if kept else "It has no volumes."
 
 
 def deletion_outlook(observed: Observed, config: OperatorConfiguration, now: datetime) -> DeletionOutlook:

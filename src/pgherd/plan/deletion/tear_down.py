@@ -125,7 +125,7 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
             for kind, view in views:
                 if not view.metadata.deleting and (kind, view.metadata.name) != ("Pod", last):
                     yield _delete(kind, view, group)
-            yield Wait(reason=f"{len(views)} objects are on their way out", seconds=LOOK_AGAIN)
+            yield Wait(reason=f"{len(views)} objects are being deleted", seconds=LOOK_AGAIN)
             return
 
 

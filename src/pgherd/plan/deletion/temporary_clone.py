@@ -21,17 +21,18 @@ def plan_end_of_look(cluster: Cluster) -> Iterator[Step | Blocked]:
     observed, resource = cluster.observed, cluster.observed.resource
     if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:
         return
-    subject, until = "its own deletion", end_of(resource.metadata.annotations)
+    subject, until = "deletion of the temporary clone", end_of(resource.metadata.annotations)
     # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
     if not observed.is_look or (observed.instances and not observed.claims):
-        doubt = "its volumes were not made for a look, or cannot be seen"
-        yield Blocked(subject, f"{doubt}. Cure: take the annotation {UNTIL} away")
+        doubt = "its volumes were not created for a temporary clone, or cannot be read"
+        yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}")
     elif until is None:
         yield Blocked(
-            subject, f"the annotation {UNTIL} is no time with a zone. Cure: write it like 2026-12-31T14:05:00Z"
+            subject,
+            f"the annotation {UNTIL} must be a time with a time zone. To fix: write it like 2026-12-31T14:05:00Z",
         )
     elif until <= cluster.now:
-        yield _end(cluster, f"the time of this look was over at {until:%Y-%m-%d %H:%M} UTC")
+        yield _end(cluster, f"the temporary clone expired at {until:%Y-%m-%d %H:%M} UTC")
 
 
 def _end(cluster: Cluster, reason: str) -> Step:

@@ -62,7 +62,7 @@ def plan_cluster_role(cluster: Cluster, change: RoleChange) -> Iterator[Step | B
         what = "the promotion" if change.promotes else f"following {_name(cluster, change)}"
         yield Blocked(what, objection, seconds=LOOK_AGAIN)
         return
-    reason = "spec.standby has left the manifest" if change.promotes else "spec.standby asks for it"
+    reason = "spec.standby was removed from the manifest" if change.promotes else "spec.standby asks for it"
     yield change_step(cluster, change, reason)
     yield Wait(reason="the role of the cluster changes", seconds=LOOK_AGAIN)
 
@@ -87,18 +87,18 @@ def _promotion(cluster: Cluster, change: RoleChange) -> str:
     """Return why the standby cluster must not be promoted yet; empty if it may."""
     leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
     if leader is None or not leader.is_healthy:
-        return "no healthy member leads the standby cluster"
+        return "the standby cluster has no healthy leader"
     if not change.host:
         return ""
-    anyway = f"pgherd promote {cluster.observed.key.name} --force does not ask"
+    anyway = f"pgherd promote {cluster.observed.key.name} --force skips this check"
     if isinstance(source, Unknown):
         if leader.status is None:
             return f"{leader.name} does not say whether {name} still sends WAL"
         if not leader.status.streams:
             return ""
-        return f"{name} still sends WAL, and does not say whether it takes writes ({source.reason}). Stop it; {anyway}"
+        return f"{name} still sends WAL and may still accept writes ({source.reason}). Stop it; {anyway}"
     if source.takes_writes:
-        return f"{name} takes writes, and both would go on apart. Stop it, or make it a standby; {anyway}"
+        return f"{name} accepts writes, so the clusters would diverge. Stop it, or make it a standby; {anyway}"
     return f"{source.ahead} bytes of WAL have not arrived from {name}" if source.ahead > 0 else ""
 
 
@@ -108,15 +108,15 @@ def _demotion(cluster: Cluster, change: RoleChange) -> str:
     if leader is None or not leader.is_healthy:
         return "there is no healthy primary"
     if not change.host:
-        return "a cluster that takes writes can become a standby of a host that follows it, and not of an archive"
+        return "a writable cluster can only become a standby of a host that replicates from it, not of an archive"
     if not isinstance(source, SourceServer):
-        return f"{name} does not say whether it follows this cluster ({source.reason})"
+        return f"cannot verify that {name} replicates from this cluster ({source.reason})"
     if not source.same_data:
-        return f"{name} has the data of another cluster. Delete this one, and make it anew as a standby"
+        return f"{name} has the data of another cluster. Delete this cluster and recreate it as a standby"
     if source.takes_writes:
         return (
-            f"{name} takes writes itself, so what was written here since they parted would be lost. "
-            f"pgherd demote {cluster.observed.key.name} --force gives that up"
+            f"{name} also accepts writes, so this cluster's writes since they diverged would be lost. "
+            f"pgherd demote {cluster.observed.key.name} --force discards them"
         )
     patroni = cluster.observed.patroni
     limit = maximum_lag(patroni.dynamic) if isinstance(patroni, PatroniCluster) else 0

@@ -40,12 +40,12 @@ def plan_dead_leader(observed: Observed, *, fast: bool) -> Iterator[PatchObject]
             continue
         freed: dict[str, object] = {"metadata": {"annotations": {"leader": None}}}
         yield PatchObject(
-            reason=f"all processes of {holder} have ended, and others need not wait until its lock expires",
+            reason=f"all processes of {holder} have exited, so failover need not wait for its lock to expire",
             kind=kind,
             namespace=observed.key.namespace,
             name=lock_name,
             patch=freed if kind == "ConfigMap" else {**freed, "subsets": []},
-            what=f"give up the leader lock of {holder}",
+            what=f"release the leader lock of {holder}",
             resource_version=lock.metadata.resource_version,
         )
 

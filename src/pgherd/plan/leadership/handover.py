@@ -46,7 +46,7 @@ def unfit(observed: Observed) -> dict[str, str]:
         if instance.terminating or instance.node in observed.leaving:
             unfit_members[instance.name] = "is about to go away"
         elif not instance.running or instance.lost:
-            unfit_members[instance.name] = instance.trouble or "its container does not run"
+            unfit_members[instance.name] = instance.trouble or "its container is not running"
         elif not instance.is_leader and _runs_without_streaming(instance):
             unfit_members[instance.name] = "it runs, but does not stream from the leader"
     return unfit_members

@@ -35,11 +35,11 @@ def plan_former_primaries(cluster: Cluster) -> Iterator[PatchObject]:
     leader = cluster.observed.leader
     for instance in former_primaries(cluster.observed):
         yield PatchObject(
-            reason=f"{leader.name if leader else 'another member'} leads, and the Patroni of {instance.name} is silent",
+            reason=f"{leader.name if leader else 'another member'} is the primary, and {instance.name} is unreachable",
             kind="Pod",
             namespace=cluster.observed.key.namespace,
             name=instance.name,
             uid=instance.uid,
             patch={"metadata": {"labels": {cluster.config.kubernetes.pod_role_label: None}}},
-            what="take the role of the primary away",
+            what="remove the primary role label",
         )

@@ -37,9 +37,9 @@ def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
         yield Blocked(
             "the first start",
             f"Patroni in {late[0]} runs, does not answer, and has written no object in Kubernetes. Most often its "
-            f"ServiceAccount {account} lacks rights: the role that RoleBinding {account} names must exist and allow "
-            "what Patroni needs (pgherd's chart and plain manifests have it). pgherd logs shows what is refused, "
-            f"kubectl auth can-i --list -n {namespace} --as=system:serviceaccount:{namespace}:{account} the rights",
+            f"ServiceAccount {account} lacks permissions: the role in RoleBinding {account} must exist and allow "
+            "what Patroni needs (pgherd's chart and plain manifests have it). pgherd logs shows the refused requests. "
+            f"Check with: kubectl auth can-i --list -n {namespace} --as=system:serviceaccount:{namespace}:{account}",
             alarm=True,
         )
 

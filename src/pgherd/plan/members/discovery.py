@@ -19,7 +19,7 @@ from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Manifest, Step
 
-_CURE = "set it back; it can be changed while every cluster has one pod, or none"
+_CURE = "revert it; it can only be changed while every cluster has at most one pod"
 
 
 def plan_place(cluster: Cluster) -> Iterator[Step]:
@@ -44,7 +44,7 @@ def moves(present: Manifest, desired: Manifest) -> list[Fault]:
     old_place, new_place = _place(present["spec"]), _place(desired["spec"])
     if max(present["spec"]["replicas"], desired["spec"]["replicas"]) <= 1:
         return []
-    problem = "is not what the pods of this cluster were started with, and they would lose each other"
+    problem = "differs from the value in this cluster's running pods, so old and new pods would not find each other"
     return [
         Fault(f"configuration.{option}", problem, _CURE)
         for option in new_place

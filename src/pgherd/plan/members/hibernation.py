@@ -40,7 +40,7 @@ def plan_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObject]:
             return
         reason, what, value = "member 0 has every row, so it wakes first", "mark as the newest data", "true"
     elif marked and not wakes_alone(cluster):
-        reason, what, value = "the cluster is awake", "remove the mark of its sleep", None
+        reason, what, value = "the cluster is awake", "remove the hibernation mark", None
     else:
         return
     yield PatchObject(

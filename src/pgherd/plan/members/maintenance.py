@@ -42,14 +42,14 @@ def plan_configuration(cluster: Cluster, dynamic: Mapping[str, Any], *, changes_
     # The member that receives the patch loads it first. Prefer the primary, because others may wait for its restart.
     running = [instance for instance in cluster.observed.instances if instance.running]
     yield PatchDynamicConfiguration(
-        reason="the manifest asks for other values",
+        reason="the values differ from the manifest",
         cluster=cluster.observed.key.name,
         patch=patch,
         addresses=tuple(instance.address for instance in sorted(running, key=lambda instance: not instance.is_leader)),
     )
     pause = dynamic.get("loop_wait", DEFAULT_LOOP_WAIT)
     yield Wait(
-        reason="Patroni takes over the configuration in its next loop",
+        reason="Patroni applies the configuration in its next loop",
         seconds=float(pause if isinstance(pause, int | float) else DEFAULT_LOOP_WAIT) + 2,
     )
 
@@ -66,7 +66,7 @@ def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping
             continue  # it is being removed
         if instance.status is None:
             # It may be a new pod that already has the new values. Also, only its own Patroni can restart it.
-            yield Wait(reason=f"{member.name} is asked whether it needs a restart once it answers", seconds=LOOK_AGAIN)
+            yield Wait(reason=f"waiting for {member.name} to report whether it needs a restart", seconds=LOOK_AGAIN)
             return
         if not instance.status.pending_restart:
             continue  # already restarted; the cluster view is stale
@@ -96,7 +96,7 @@ def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
     if since is None and resource is not None and resource.loses_conditions:
         since = LONG_AGO  # else this would wait forever
     seconds = (take_smaller_values_at(leader, since or cluster.now) - cluster.now).total_seconds()
-    reason = f"{replica.name} restarts a minute after {leader.name}, when it can take over the smaller values"
+    reason = f"{replica.name} restarts a minute after {leader.name}, when it can apply the lower values"
     return Wait(reason=reason, seconds=seconds) if seconds > 0 else None
 
 

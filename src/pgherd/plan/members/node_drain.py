@@ -45,13 +45,13 @@ def plan_node_drain(cluster: Cluster) -> Iterator[Step | Blocked]:
     assert leader is not None
     assert isinstance(patroni, PatroniCluster)
     reason = f"node {leader.node} is {observed.leaving[leader.node]}"
-    subject = f"hand over from {leader.name} ({reason})"
+    subject = f"switch over from {leader.name} ({reason})"
     if len(observed.instances) == 1:
         if not moves_alone(cluster, leader):
             yield _why_it_stays(cluster, f"move {leader.name} to another node ({reason})")
         return
     surplus = {member.name: "is about to be removed" for member in observed.instances if member.ordinal >= replicas}
-    step = hand_over(observed, patroni, f"{leader.name} leads and its {reason}", surplus)
+    step = hand_over(observed, patroni, f"{leader.name} is the leader and its {reason}", surplus)
     if isinstance(step, Switchover) and (held := held_until_window(cluster, "node_departure", subject)):
         yield held
         return
@@ -76,7 +76,7 @@ def _why_it_stays(cluster: Cluster, subject: str) -> Blocked:
     if has_windows(cluster):
         return until_window(cluster, subject)
     name = cluster.observed.key.name
-    cure = f"add one, or let its database be away for a moment: pgherd now {name}"
+    cure = f"add a replica, or accept a short outage: pgherd now {name}"
     return Blocked(subject, f"it is the only member; {cure}")
 
 

@@ -34,7 +34,7 @@ from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import RecreatePod, Step, Switchover, Wait
 
 LOOK_AGAIN = 10.0
-GO_ON = Wait(reason="the rolling update goes on when all members are well", seconds=LOOK_AGAIN)
+GO_ON = Wait(reason="the rolling update continues when all members are healthy", seconds=LOOK_AGAIN)
 
 
 def plan_rolling_update(
@@ -43,7 +43,7 @@ def plan_rolling_update(
     """Recreate the next outdated pod, or report why not. ``being_written``: this pass changes the StatefulSet."""
     statefulset, current = cluster.statefulset, cluster.observed.statefulset
     if current is None or being_written or not is_written(current, statefulset):
-        yield Wait(reason="pods are made anew once the StatefulSet has the new template", seconds=LOOK_AGAIN)
+        yield Wait(reason="pods are recreated once the StatefulSet has the new template", seconds=LOOK_AGAIN)
         return
     stale = [instance for instance in cluster.observed.instances if instance.name in outdated_pods]
     chosen = min(stale, key=_order)
@@ -89,8 +89,8 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
     patroni = cluster.observed.patroni
     if isinstance(patroni, Unknown):
         return
-    step = hand_over(cluster.observed, patroni, f"{leader.name} leads and has to be recreated: {reason}")
-    subject = f"hand over from {leader.name} to recreate it ({reason})"
+    step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and must be recreated: {reason}")
+    subject = f"switch over from {leader.name} to recreate it ({reason})"
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
 
 
@@ -107,11 +107,11 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
         if isinstance(observed.patroni, Unknown):
             return f"the state of the members is {observed.patroni}"
         if observed.patroni.paused:
-            return "Patroni is paused and would not start PostgreSQL again; patronictl resume ends that"
+            return "Patroni is paused and would not start PostgreSQL again; run patronictl resume"
     if chosen.is_healthy:
         return _unsafe(cluster, others, desired)
     if chosen.is_leader and others:
-        return f"{chosen.name} leads and is not healthy; Patroni brings it back or lets another one take over"
+        return f"{chosen.name} is the leader and is not healthy; waiting for Patroni to recover it or fail over"
     for member in others:
         # Do not wait for an unhealthy member that is outdated too: it is next in line.
         needed = member.name not in outdated_pods or (member.is_leader and chosen.running)

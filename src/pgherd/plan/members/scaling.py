@@ -29,7 +29,7 @@ from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
 
 LOOK_AGAIN = 10.0
-STILL_THERE = "the member removed last is still there"
+STILL_THERE = "the last removed member is still terminating"
 
 
 @dataclass(frozen=True)
@@ -66,11 +66,11 @@ def plan_scale(cluster: Cluster) -> Scale:
     if cluster.postgresql.spec.hibernated and current:
         return _fall_asleep(cluster, current)
     if desired and wakes_alone(cluster):
-        reason = "member 0 led when the cluster went to sleep, so it starts first"
+        reason = "member 0 was the leader before hibernation, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=LOOK_AGAIN),))
     if desired >= current or desired == 0:
         replicas = members_with_data_first(cluster, current, desired)
-        waits = (Wait(reason="members with data from before start first", seconds=LOOK_AGAIN),)
+        waits = (Wait(reason="members with existing data start first", seconds=LOOK_AGAIN),)
         return Scale(replicas, waits if replicas < desired else (), disturbs=desired < current)
     return _shrink(cluster, current, desired)
 
@@ -87,7 +87,7 @@ def _fall_asleep(cluster: Cluster, current: int) -> Scale:
 def _shrink(cluster: Cluster, current: int, desired: int) -> Scale:
     if obstacles := tuple(_before_shrinking(cluster, current, desired)):
         return Scale(current, obstacles, disturbs=any(isinstance(item, Switchover) for item in obstacles))
-    return Scale(current - 1, (Wait(reason="one member less", seconds=LOOK_AGAIN),), disturbs=True)
+    return Scale(current - 1, (Wait(reason="removing one member", seconds=LOOK_AGAIN),), disturbs=True)
 
 
 def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[Step | Blocked]:
@@ -95,11 +95,11 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     observed = cluster.observed
     leader = observed.leader
     if observed.statefulset is None:
-        yield Wait(reason="the StatefulSet is made anew before members are removed", seconds=LOOK_AGAIN)
+        yield Wait(reason="the StatefulSet is recreated before members are removed", seconds=LOOK_AGAIN)
     elif any(instance.ordinal >= current for instance in observed.instances):
         yield Wait(reason=STILL_THERE, seconds=LOOK_AGAIN)
     elif leader is None:
-        yield Blocked(subject, "Patroni does not say which member leads")
+        yield Blocked(subject, "Patroni reports no leader")
         yield Wait(reason="the leader is not known", seconds=LOOK_AGAIN)
     elif not leader.is_healthy:
         yield Blocked(subject, f"the leader {leader.name} is not healthy")
@@ -119,9 +119,9 @@ def _needs_standby(observed: Observed) -> str:
     """Return why the primary cannot run without a standby; empty if it can."""
     patroni = observed.patroni
     if isinstance(patroni, PatroniCluster) and isinstance(patroni.dynamic, Unknown):
-        return "Patroni does not say whether it commits without a standby"
+        return "cannot read from Patroni whether synchronous_mode_strict is on"
     if must_not_commit_alone(observed):
-        return "all writes would wait for a standby for ever; switch synchronous_mode_strict off first"
+        return "all writes would wait for a standby forever; switch synchronous_mode_strict off first"
     return ""
 
 
@@ -132,7 +132,7 @@ def _is_needed(observed: Observed, last: int, desired: int) -> str:
         return ""
     name = observed.key.name
     sick = ", ".join(f"{name}-{ordinal}" for ordinal in range(last) if ordinal not in healthy)
-    return f"{name}-{last} would go, which is healthy, and {sick} is not"
+    return f"scaling down would remove healthy member {name}-{last} while {sick} is unhealthy"
 
 
 def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
@@ -142,7 +142,7 @@ def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
     going = {
         instance.name: "is about to go away" for instance in cluster.observed.instances if instance.ordinal >= desired
     }
-    step = hand_over(cluster.observed, patroni, f"{leader.name} leads and is about to be removed", going)
-    subject = f"hand the leadership of {leader.name} to a member that stays"
+    step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and is about to be removed", going)
+    subject = f"switch over from {leader.name} to a member that stays"
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
-    yield Wait(reason="the leadership moves to a member that stays", seconds=LOOK_AGAIN)
+    yield Wait(reason="switching over to a member that stays", seconds=LOOK_AGAIN)

@@ -51,7 +51,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     yield from plan_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.observed.named.missing:
-        yield Wait(reason="the missing object is looked for again", seconds=LOOK_FOR_OBJECT)
+        yield Wait(reason="waiting for the missing object", seconds=LOOK_FOR_OBJECT)
     for step in _write(cluster, current, manifest):
         yield held or replace(step, changes_template=renews)
     yield from scale.items

@@ -29,10 +29,10 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Take the backup on a streaming replica, or else on the leader."""
     patroni = cluster.observed.patroni
     if not isinstance(patroni, PatroniCluster):
-        return pending("Patroni could not be asked")
+        return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)
     if archive is None:
-        return failed("no member says that it archives: set wal_s3_bucket or its like, with pgherd's own image")
+        return failed("no member reports an archive: use pgherd's image and set wal_s3_bucket or a similar option")
     begun = operation.step(NAME)
     if begun is None:
         instance = _maker(cluster)
@@ -40,7 +40,7 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
             return pending("no member is healthy")
         before = {"backup": archive.backup, "tried": archive.tried, "member": instance.name}
         step = OperationStep(name=NAME, before=before)
-        return running(f"{instance.name} makes a full base backup", step, _request(operation, instance))
+        return running(f"{instance.name} is taking a full base backup", step, _request(operation, instance))
     return _go_on(cluster, operation, begun, archive)
 
 
@@ -53,12 +53,12 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     name = begun.before.get("member", "")
     instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
     if instance is None or not instance.is_healthy:
-        return failed(f"{name} does not run any more")
+        return failed(f"{name} is no longer running")
     # The operator may have crashed before it sent the request.
     is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > HEARD_WITHIN
     again = (_request(operation, instance),) if is_late and not archive.wanted else ()
     progress = f": {archive.progress}" if archive.progress else ""
-    return running(f"{name} makes a full base backup{progress}", None, *again)
+    return running(f"{name} is taking a full base backup{progress}", None, *again)
 
 
 def _maker(cluster: Cluster) -> Instance | None:
@@ -70,7 +70,7 @@ def _maker(cluster: Cluster) -> Instance | None:
 
 def _request(operation: PostgresOperation, instance: Instance) -> RequestBackup:
     return RequestBackup(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         namespace=operation.metadata.namespace,
         request=operation.metadata.uid,
         pod=instance.name,

@@ -20,28 +20,28 @@ NAME = "change the role"
 def promote(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Make a standby cluster accept writes."""
     if cluster.postgresql.spec.standby is not None:
-        return failed("spec.standby is in the manifest, which would undo it; take it out first")
+        return failed("spec.standby is in the manifest, which would undo the promotion; remove it first")
     return _change(cluster, operation, MemberRole.LEADER)
 
 
 def demote(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Make the cluster replicate from the source in ``spec.standby``."""
     if cluster.postgresql.spec.standby is None:
-        return failed("spec.standby names nobody to follow")
+        return failed("spec.standby is not set; add the source to replicate from")
     return _change(cluster, operation, MemberRole.STANDBY_LEADER)
 
 
 def _change(cluster: Cluster, operation: PostgresOperation, wanted: MemberRole) -> Progress:
     patroni, leader = cluster.observed.patroni, cluster.observed.leader
     if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown):
-        return pending("Patroni cannot be asked")
+        return pending("Patroni is unreachable")
     follows = bool(patroni.dynamic.get(SECTION))
     if follows == (wanted is MemberRole.STANDBY_LEADER):
         if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is wanted:
-            return succeeded(f"{leader.name} {'follows its source' if follows else 'takes writes'}")
+            return succeeded(f"{leader.name} {'follows its source' if follows else 'accepts writes'}")
         return running("Patroni changes the role of the cluster")
     # A standby section that was never in the manifest was added by hand. The user now asks to remove it.
     change = role_change(cluster.observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
     step = None if operation.step(NAME) else OperationStep(name=NAME)
-    reason = f"PostgresOperation {operation.metadata.name} asks for it"
+    reason = f"requested by PostgresOperation {operation.metadata.name}"
     return running("Patroni is told to change the role of the cluster", step, change_step(cluster, change, reason))

@@ -42,7 +42,9 @@ def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name
         begins = None if operation.step(COPIES) else OperationStep(name=COPIES)
         waiting = ", ".join(member for member, report in reports.items() if report is None or report.phase != "ready")
         return running(
-            f"{waiting} copies PostgreSQL {version}; clients work", begins, *_copies(cluster, operation, reports)
+            f"{waiting} is copying PostgreSQL {version}; clients are not affected",
+            begins,
+            *_copies(cluster, operation, reports),
         )
     if held := held_until_window(cluster, "upgrade", "the change of the version"):
         return running(f"{message}; {held.because}")
@@ -56,7 +58,7 @@ def _copies(
     for instance in cluster.observed.instances:
         if instance.name in reports and reports[instance.name] is None and instance.is_healthy:
             yield CopyBeside(
-                reason=f"PostgresOperation {operation.metadata.name} asks for it",
+                reason=f"requested by PostgresOperation {operation.metadata.name}",
                 namespace=cluster.observed.key.namespace,
                 member=instance.name,
                 uid=instance.uid,
@@ -80,7 +82,7 @@ def exchange(
 ) -> TakeOver:
     """Return the cutover step, which is idempotent."""
     return TakeOver(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         namespace=cluster.observed.key.namespace,
         member=leader.name,
         uid=leader.uid,
@@ -101,7 +103,7 @@ def exchange_data(
     leader = cluster.observed.leader
     if leader is not None and report is not None and report.phase == "stop":
         yield ExchangeData(
-            reason=f"PostgresOperation {operation.metadata.name} asks for it",
+            reason=f"requested by PostgresOperation {operation.metadata.name}",
             namespace=cluster.observed.key.namespace,
             member=leader.name,
             uid=leader.uid,

@@ -30,18 +30,20 @@ def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return _outcome(cluster, begun, _again(cluster, operation, begun))
     patroni, leader = cluster.observed.patroni, cluster.observed.leader
     if isinstance(patroni, Unknown) or leader is None:
-        return pending(f"Patroni cannot be asked: {patroni}" if isinstance(patroni, Unknown) else "no member leads")
+        return pending(
+            f"Patroni is unreachable: {patroni}" if isinstance(patroni, Unknown) else "the cluster has no leader"
+        )
     to = operation.spec.arguments.get("to", "")
     if to == leader.name:
-        return succeeded(f"{to} leads already")
+        return succeeded(f"{to} is already the leader")
     if to and to not in {instance.name for instance in cluster.observed.instances}:
         return failed(f"there is no member {to}")
-    others = {member.name: f"{to} is asked for" for member in patroni.members if to and member.name != to}
+    others = {member.name: f"{to} was requested" for member in patroni.members if to and member.name != to}
     handover = hand_over(cluster.observed, patroni, _reason(operation), others)
     if isinstance(handover, NoCandidate):
         return pending(str(handover))
     before = {"leader": handover.leader, "candidate": handover.candidate}
-    message = f"the leadership moves from {handover.leader} to {handover.candidate}"
+    message = f"switching over from {handover.leader} to {handover.candidate}"
     return running(message, OperationStep(name=HAND_OVER, before=before), handover)
 
 
@@ -52,18 +54,18 @@ def fail_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
         is_led = leader is not None and leader.is_healthy
         return _outcome(cluster, begun, None if is_led else _failover(cluster, operation, begun.before["candidate"]))
     if leader is not None and leader.is_healthy:
-        return failed(f"{leader.name} leads and is healthy; ask for a Switchover, which loses nothing")
+        return failed(f"{leader.name} is a healthy leader; request a Switchover, which loses no data")
     if to not in {instance.name for instance in cluster.observed.instances}:
         return failed(f"there is no member {to or '(arguments.to is empty)'}")
     chosen = next(instance for instance in cluster.observed.instances if instance.name == to)
     if chosen.member is not None and chosen.member.state in DOWN_STATES:
         reason = chosen.start_failure or f"PostgreSQL is down ({chosen.member.state})"
-        return failed(f"{to} cannot lead, because Patroni promotes only a server that runs. {reason}")
+        return failed(f"{to} cannot be promoted, because its server is not running. {reason}")
     step = _failover(cluster, operation, to)
     if step is None:
         return pending(f"{to} does not run{f': {chosen.trouble}' if chosen.trouble else ''}")
     before = {"leader": leader.name if leader else "", "candidate": to}
-    return running(f"{to} takes the leadership", OperationStep(name=HAND_OVER, before=before), step)
+    return running(f"promoting {to}", OperationStep(name=HAND_OVER, before=before), step)
 
 
 def _failover(cluster: Cluster, operation: PostgresOperation, to: str) -> Failover | None:
@@ -90,7 +92,7 @@ def _again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep)
 
 
 def _reason(operation: PostgresOperation) -> str:
-    return f"PostgresOperation {operation.metadata.name} asks for it"
+    return f"requested by PostgresOperation {operation.metadata.name}"
 
 
 def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Progress:
@@ -98,12 +100,16 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
     former, candidate = begun.before.get("leader", ""), begun.before.get("candidate", "")
     leader = cluster.observed.leader
     if leader is not None and leader.name == candidate:
-        return succeeded(f"{candidate} leads") if leader.is_healthy else running(f"{candidate} leads and starts")
+        return (
+            succeeded(f"{candidate} is the leader")
+            if leader.is_healthy
+            else running(f"{candidate} is starting as leader")
+        )
     if leader is not None and leader.name != former:
-        return failed(f"{leader.name} leads now, not {candidate}")
+        return failed(f"{leader.name} is now the leader, not {candidate}")
     if cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > DECIDED_WITHIN:
-        return failed(f"{leader.name} still leads" if leader else f"{candidate} has not taken the leadership")
-    return running(f"{candidate} takes the leadership", None, *filter(None, (again,)))
+        return failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")
+    return running(f"promoting {candidate}", None, *filter(None, (again,)))
 
 
 def pause(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -119,13 +125,17 @@ def resume(cluster: Cluster, operation: PostgresOperation) -> Progress:
 def _set(cluster: Cluster, operation: PostgresOperation, *, paused: bool) -> Progress:
     patroni = cluster.observed.patroni
     if isinstance(patroni, Unknown):
-        return pending(f"Patroni cannot be asked: {patroni}")
+        return pending(f"Patroni is unreachable: {patroni}")
     if patroni.paused == paused:
-        return succeeded("Patroni is paused: nobody takes over by itself" if paused else "Patroni decides again")
+        return succeeded(
+            "Patroni is paused: automatic failover is off"
+            if paused
+            else "Patroni has resumed: automatic failover is on"
+        )
     step = PatchDynamicConfiguration(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         cluster=cluster.observed.key.name,
         patch={"pause": paused or None},
         addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),
     )
-    return running("Patroni takes it over in its next loop", None, step)
+    return running("Patroni applies the change in its next loop", None, step)

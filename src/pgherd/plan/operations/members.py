@@ -43,14 +43,14 @@ def _begin_restart(cluster: Cluster, operation: PostgresOperation, instance: Ins
         message = f"{instance.name} restarts when {', '.join(sick)} is healthy"
         return running(message) if operation.status.steps else pending(message)
     if not instance.started_at:
-        return pending(f"{instance.name} does not say since when PostgreSQL runs")
+        return pending(f"{instance.name} does not report PostgreSQL's start time")
     step = OperationStep(name=_restart_of(instance), before={"started": instance.started_at})
     return running(f"{instance.name} restarts", step, _restart(cluster, operation, instance))
 
 
 def _restart(cluster: Cluster, operation: PostgresOperation, instance: Instance) -> RestartMember:
     return RestartMember(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         member=instance.name,
         address=instance.address,
         primary=instance.is_leader,
@@ -76,7 +76,7 @@ def reload(cluster: Cluster, operation: PostgresOperation) -> Progress:
     members = _members(cluster, operation)
     if isinstance(members, str):
         return failed(members)
-    reason = f"PostgresOperation {operation.metadata.name} asks for it"
+    reason = f"requested by PostgresOperation {operation.metadata.name}"
     steps = [
         ReloadMember(reason=reason, member=member.name, address=member.address) for member in members if member.running
     ]
@@ -106,7 +106,7 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
         copying = instance.member.copying if instance.member else ""
         return running(f"{name} copies the data: {copying or state}", None, *again)
     if instance.is_leader:
-        return failed(f"{name} leads; hand the leadership over first (Switchover)")
+        return failed(f"{name} is the leader; request a Switchover first")
     if leader is None or not can_copy:
         return pending("there is no healthy leader to copy from")
     if not instance.running:
@@ -117,7 +117,7 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _rebuild(operation: PostgresOperation, instance: Instance, *, repeated: bool = False) -> RebuildMember:
     return RebuildMember(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         member=instance.name,
         address=instance.address,
         started_at=instance.started_at,

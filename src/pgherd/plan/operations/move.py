@@ -33,15 +33,15 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     left = [instance for instance in instances if _differs(cluster, _claim(cluster, instance))]
     if not left:
         waits = _unready(cluster, None)
-        return running(waits) if waits and operation.status.steps else succeeded("each volume is as the manifest says")
+        return running(waits) if waits and operation.status.steps else succeeded("all volumes match the manifest")
     if replica_count(cluster.context) < 2:
-        return failed("it is the only member, and nobody else has a copy. Cure: spec.numberOfInstances 2, for the move")
+        return failed("the only member has no replica to copy from. To fix: set spec.numberOfInstances to 2 first")
     if kept := kept_already(cluster, "upgrade"):
         return failed(kept)
     chosen = min(left, key=lambda instance: _turn(operation, instance))
     if waits := _unready(cluster, chosen) or _former_template(cluster):
         return wait(waits)
-    reason = f"PostgresOperation {operation.metadata.name} asks for it"
+    reason = f"requested by PostgresOperation {operation.metadata.name}"
     if chosen.is_leader:
         return _hand_over(cluster, operation, reason)
     step = OperationStep(name=_move_of(chosen)) if operation.step(_move_of(chosen)) is None else None
@@ -84,7 +84,7 @@ def _former_template(cluster: Cluster) -> str:
         templates = msgspec.json.decode(statefulset.spec.volume_claim_templates, type=list[PersistentVolumeClaim])
         if not any(_is_former(cluster, template.spec) for template in templates):
             return ""
-    return "the StatefulSet does not make such volumes yet"
+    return "the StatefulSet does not have the new volume template yet"
 
 
 def _unready(cluster: Cluster, chosen: Instance | None) -> str:
@@ -96,15 +96,15 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
     if isinstance(patroni, Unknown) or leader is None or leader.member is None or not leader.leads_for_sure:
         return "there is no healthy leader to copy from"
     if len(observed.instances) < replica_count(cluster.context):
-        return "a member is being made, which has no copy yet"
+        return "a member is being created and has no data yet"
     if patroni.paused:
-        return "Patroni is paused. Cure: pgherd resume"
+        return "Patroni is paused. To fix: pgherd resume"
     for instance in observed.instances:
         follows = instance.streams and instance.follows(leader.member.timeline, maximum_lag(patroni.dynamic))
         if instance is not chosen and instance is not leader and not follows:
             if instance.member and instance.member.copying:
                 return f"{instance.name}: {instance.member.copying}"
-            return f"{instance.name} copies the data, or follows not closely yet"
+            return f"{instance.name} is still copying data or catching up"
     return ""
 
 
@@ -127,4 +127,4 @@ def _hand_over(cluster: Cluster, operation: PostgresOperation, reason: str) -> P
         return running(str(handover)) if operation.status.steps else pending(str(handover))
     name = f"hand over to {handover.candidate}"
     step = OperationStep(name=name) if operation.step(name) is None else None
-    return running(f"{handover.leader} hands over to {handover.candidate}, and moves last", step, handover)
+    return running(f"{handover.leader} switches over to {handover.candidate} and moves last", step, handover)

@@ -115,7 +115,7 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
         progress = action(cluster, operation)
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):
         return progress
-    could_begin = operation.status.message or "no operator looked at it"
+    could_begin = operation.status.message or "no operator processed it"
     obstacle = progress.message if progress.phase is Phase.PENDING else could_begin
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {obstacle}")
 
@@ -137,7 +137,7 @@ def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progres
         namespace=metadata.namespace,
         name=metadata.name,
         patch={"status": status},
-        what=f"write down that it is {progress.phase}",
+        what=f"set the phase to {progress.phase}",
         resource_version=metadata.resource_version,
         subresource="status",
     )
@@ -197,7 +197,7 @@ def _forget(cluster: Cluster) -> Iterator[Step]:
         old = bool(ended) and cluster.now - datetime.fromisoformat(ended) > KEPT_FOR
         if (position >= KEPT or old) and not operation.metadata.deleting:
             yield Delete(
-                reason="it ended long ago" if old else f"the newest {KEPT} are kept",
+                reason="its retention period is over" if old else f"the newest {KEPT} are kept",
                 kind=KIND,
                 namespace=operation.metadata.namespace,
                 name=operation.metadata.name,

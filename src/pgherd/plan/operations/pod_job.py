@@ -16,7 +16,7 @@ from pgherd.plan.steps import PatchDynamicConfiguration, Step
 
 FIRST_CHECK, FIRST = "check before the former data go", "-first"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
-LOOKING = "looking for what would be in the way"
+LOOKING = "running preflight checks"
 HEARD_WITHIN = timedelta(seconds=30)
 """The request is repeated if the member has not acknowledged it within this time."""
 ASKED_AGAIN_AFTER = timedelta(minutes=10)
@@ -27,7 +27,7 @@ def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> S
     """Return the step that starts the job. Without a target version, the job is a point-in-time restore."""
     arguments = operation.spec.arguments
     return StartUpgrade(
-        reason=f"PostgresOperation {operation.metadata.name.removesuffix(FIRST)} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name.removesuffix(FIRST)}",
         namespace=cluster.observed.key.namespace,
         member=leader.name,
         uid=leader.uid,
@@ -87,13 +87,13 @@ def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
     leader, member = cluster.observed.leader, begun.before.get("member", "")
     if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= HEARD_WITHIN:
         return ""
-    return f"{member} does not lead any more; nothing has changed"
+    return f"{member} is no longer the leader; nothing has changed"
 
 
 def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicConfiguration:
     """Resume Patroni so that it promotes another member. The others have every committed row in the old data."""
     return PatchDynamicConfiguration(
-        reason=f"the member that worked for PostgresOperation {operation.metadata.name} is gone",
+        reason=f"the member that ran PostgresOperation {operation.metadata.name} is gone",
         cluster=cluster.observed.key.name,
         patch={"pause": None},
         addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),

@@ -16,9 +16,9 @@ def way_back(cluster: Cluster) -> str:
         if (former := former_data(instance)) is not None:
             return (
                 f"{instance.name} keeps the data of PostgreSQL {former.version}: pgherd upgrade "
-                f"{cluster.observed.key.name} --back returns to them, --confirm removes them"
+                f"{cluster.observed.key.name} --back rolls back to it, --confirm deletes it"
             )
-    return "no member keeps the former data, so only the archive leads back"
+    return "no member keeps the previous data, so a rollback requires a restore from the archive"
 
 
 def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) -> str:
@@ -30,7 +30,7 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
         former = former_data(instance)
         if former is not None and not (newer_only and _is_older(cluster, former.version)):
             cure = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
-            return f"{instance.name} keeps former data. Cure: {cure}"
+            return f"{instance.name} keeps previous data. To fix: {cure}"
     return ""
 
 
@@ -39,7 +39,7 @@ def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFor
     for instance in cluster.observed.instances:
         if instance.running and (former := former_data(instance)) is not None:
             yield ForgetFormerData(
-                reason=f"PostgresOperation {operation.metadata.name} asks for it",
+                reason=f"requested by PostgresOperation {operation.metadata.name}",
                 namespace=cluster.observed.key.namespace,
                 member=instance.name,
                 uid=instance.uid,

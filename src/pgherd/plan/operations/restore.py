@@ -42,12 +42,12 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return _begin(cluster, operation)
     if report is None and operation.step(EXCHANGE) is not None and kept_already(cluster, "restore"):
         # The pod that had the report has been recreated.
-        return _follow(cluster, operation, "done", "the data of that moment serve")
+        return _follow(cluster, operation, "done", "the cluster runs on the restored data")
     if report is None or report.phase == "check":
         if former := lost_the_lead(cluster, begun):
             return failed(former)
         again = asked_again(cluster, operation, begun)
-        return running(said(report) or "looking for the moment in the archive", None, *again)
+        return running(said(report) or "searching the archive for the recovery target", None, *again)
     if report.phase == "failed":
         return failed(report.message)
     if operation.spec.arguments.get("check") == "true":
@@ -58,7 +58,7 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
 def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
     moment, leader = operation.spec.arguments.get("at", ""), cluster.observed.leader
     if not _has_zone(moment):
-        return failed("arguments.at is no time with a zone, such as 2026-12-31T14:05:00Z")
+        return failed("arguments.at must be a time with a time zone, such as 2026-12-31T14:05:00Z")
     if cluster.context.is_standby:
         return failed("a standby cluster has the data of its source; restore that, or promote this one first")
     if kept := kept_already(cluster, "restore"):
@@ -68,7 +68,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
             return restore_without_server.begin(cluster, operation, causes)
         return pending("there is no healthy primary")
     step = OperationStep(name=PREPARE, before={"member": leader.name})
-    return running("looking for the moment in the archive", step, start(cluster, operation, leader))
+    return running("searching the archive for the recovery target", step, start(cluster, operation, leader))
 
 
 def _has_zone(text: str) -> bool:
@@ -86,12 +86,12 @@ def _follow(cluster: Cluster, operation: PostgresOperation, phase: str, message:
         return running(message, begins, *exchange_data(cluster, operation, report_on(cluster, operation)))
     if phase != "done" or leader is None or not leader.is_healthy:
         if age(cluster, exchanging) > ASKED_AGAIN_AFTER and is_lost(cluster, operation, PREPARE):
-            gone = "the member that was exchanging its data is gone; another one leads with the former ones"
+            gone = "the member that was swapping its data is gone; another one takes over with the previous data"
             return Progress(Phase.FAILED, gone, act=(end_pause(cluster, operation),), harmless=True)
         return running(message)
     others = [instance.name for instance in cluster.observed.instances if not instance.is_healthy]
     if others:
-        return running(f"{message}; {', '.join(others)} copies them")
+        return running(f"{message}; {', '.join(others)} is copying the data")
     name = cluster.observed.key.name
-    back = f"pgherd restore {name} --back returns to the former data, --confirm removes them"
+    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
     return succeeded(f"{message}; {back}")

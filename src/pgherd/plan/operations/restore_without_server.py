@@ -29,7 +29,7 @@ def begin(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progre
     if not asked:
         return failed(f"{causes}. {_beside(cluster, operation, 'no container of a member runs')}")
     act = (_start(cluster, operation, member, only_check=True) for member in asked)
-    return running("looking for the member with the last rows", OperationStep(name=FIND), *act)
+    return running("finding the member with the newest WAL", OperationStep(name=FIND), *act)
 
 
 def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationStep) -> Progress:
@@ -50,7 +50,7 @@ def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationS
             for member in _reachable(cluster)
             if asked[member.name] is None and age(cluster, finding) > HEARD_WITHIN
         ]
-        return running("looking for the member with the last rows", None, *act)
+        return running("finding the member with the newest WAL", None, *act)
     name, best = max(told.items(), key=lambda entry: entry[1].wal)
     if best.phase == "failed":
         return failed(best.message)
@@ -58,7 +58,7 @@ def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationS
         return succeeded(best.message)
     member = next(one for one in cluster.observed.instances if one.name == name)
     step = OperationStep(name=PREPARE, before={"member": name})
-    message = f"{name} has the last rows, and restores beside them"
+    message = f"{name} has the newest WAL and is restoring into a second directory"
     return running(message, step, _start(cluster, operation, member, only_check=False))
 
 
@@ -71,14 +71,14 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
         patience = HEARD_WITHIN if report is None else ASKED_AGAIN_AFTER
         again = member is not None and silence(cluster, begun, report) > patience
         act = (_start(cluster, operation, member, only_check=False),) if member is not None and again else ()
-        return running(said(report) or f"{name} looks for the moment in the archive", None, *act)
+        return running(said(report) or f"{name} is searching the archive for the recovery target", None, *act)
     if report.phase == "failed":
         return failed(report.message)
     if (leader := cluster.observed.leader) is not None and leader.is_healthy:
         cure = (
             f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
         )
-        return failed(f"{leader.name} takes writes again, so nothing was exchanged. Cure: {cure}")
+        return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {cure}")
     former = former_data(member) if member is not None else None
     if former is None:
         return running(report.message)
@@ -93,14 +93,14 @@ def _take_over(cluster: Cluster, operation: PostgresOperation, taking: Operation
     former = next((former_data(one) for one in cluster.observed.instances if one.name == member), None)
     if former is not None and former.identifier == identifier:
         again = name_data(cluster, operation, taking.before["version"], identifier)
-        return running(f"{member} takes the restored data", None, again)
+        return running(f"{member} is switching to the restored data", None, again)
     if leader is None or not leader.is_healthy:
         return running(f"{member} starts with the restored data")
     moment, name = operation.spec.arguments["at"], cluster.observed.key.name
     if others := [instance.name for instance in cluster.observed.instances if not instance.is_healthy]:
-        return running(f"the data of {moment} serve; {', '.join(others)} copies them")
-    back = f"pgherd restore {name} --back returns to the former data, --confirm removes them"
-    return succeeded(f"the data of {moment} serve; {back}")
+        return running(f"restored to {moment}; {', '.join(others)} is copying the data")
+    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
+    return succeeded(f"restored to {moment}; {back}")
 
 
 def _reachable(cluster: Cluster) -> list[Instance]:
@@ -110,12 +110,12 @@ def _reachable(cluster: Cluster) -> list[Instance]:
 
 def _beside(cluster: Cluster, operation: PostgresOperation, reason: str) -> str:
     name, moment = cluster.observed.key.name, operation.spec.arguments["at"]
-    return f"{reason}. Cure: pgherd restore {name} --at {moment} makes a new cluster beside this one"
+    return f"{reason}. To fix: pgherd restore {name} --at {moment} restores into a new cluster"
 
 
 def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, *, only_check: bool) -> StartUpgrade:
     return StartUpgrade(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         namespace=cluster.observed.key.namespace,
         member=member.name,
         uid=member.uid,

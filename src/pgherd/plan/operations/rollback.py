@@ -32,19 +32,19 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if begun is None:
         kept = _keeper(cluster)
         if kept is None or kept[1].spare == "true":
-            return failed("no member keeps former data; only the archive leads back")
+            return failed("no member keeps previous data; restore from the archive instead")
         instance, former = kept
         # Without a leader, the member may be unhealthy only because it waits for data that was lost.
         if not instance.is_healthy and cluster.observed.leader is not None:
-            return pending(f"{instance.name}, which keeps the former data, is not healthy")
+            return pending(f"{instance.name}, which keeps the previous data, is not healthy")
         if former.catch_up:
-            return pending(f"the former data in {instance.name} get the rows that were written since")
+            return pending(f"the previous data in {instance.name} is catching up with recent writes")
         before = {"member": instance.name, "version": former.version, "identifier": former.identifier}
         if former.follow and instance.is_leader:
             before["follow"] = "true"
         step = OperationStep(name=RETURN, before=before)
         return running(
-            f"{instance.name} returns to its former data, of PostgreSQL {former.version}",
+            f"{instance.name} is rolling back to its previous data, PostgreSQL {former.version}",
             step,
             *_return(cluster, operation, instance, step),
         )
@@ -56,31 +56,31 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
         report = report_on(cluster, operation)
         if report is not None and report.phase == "failed":
-            return failed(f"{report.message}; the present data serve on")
+            return failed(f"{report.message}; the cluster still runs on the current data")
         pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
         again = _return(cluster, operation, pod, begun) if report is None else ()
-        return running(f"{member} returns to its former data, of PostgreSQL {version}", None, *again)
+        return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
     others = [
         instance.name
         for instance in cluster.observed.instances
         if not (instance.is_healthy and instance.server_version == version)
     ]
     if others:
-        return running(f"the former data serve; {', '.join(others)} copies them")
+        return running(f"rolled back; {', '.join(others)} is copying the data")
     if cluster.postgresql.spec.postgresql.version == version:
-        return succeeded("the former data serve again")
-    return succeeded(f"PostgreSQL {version} serves again; write {version} into spec.postgresql.version")
+        return succeeded("rolled back to the previous data")
+    return succeeded(f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}")
 
 
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Delete the previous data."""
     kept = _keeper(cluster)
     if kept is None:
-        return succeeded("no member keeps former data any more")
+        return succeeded("no previous data remains")
     steps = tuple(forget(cluster, operation))
     if not steps:
-        return pending(f"{kept[0].name} keeps the former data, and does not run")
-    return Progress(Phase.RUNNING, f"{steps[0].member} removes the former data", act=steps)
+        return pending(f"{kept[0].name} keeps the previous data but is not running")
+    return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
 
 
 def _keeper(cluster: Cluster) -> tuple[Instance, FormerData] | None:
@@ -105,7 +105,7 @@ def _return(
 def _mark(cluster: Cluster, operation: PostgresOperation) -> PatchObject:
     key, now = cluster.observed.key, cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     return PatchObject(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         kind="postgresql",
         namespace=key.namespace,
         name=key.name,
@@ -119,7 +119,7 @@ def name_data(cluster: Cluster, operation: PostgresOperation, version: str, iden
     key = cluster.observed.key
     members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
     return NameData(
-        reason=f"PostgresOperation {operation.metadata.name} asks for it",
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
         kind="ConfigMap" if cluster.context.uses_configmaps else "Endpoints",
         namespace=key.namespace,
         name=f"{key.name}-config",

@@ -23,7 +23,7 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if isinstance(secrets, str):
         return failed(secrets)
     if not can_rotate(cluster):
-        return pending("there is no healthy primary that could learn a password")
+        return pending("there is no healthy primary to set a password on")
     begun: list[OperationStep] = []
     draws: list[Step] = []
     waiting = []
@@ -35,14 +35,14 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if step is None:
             begun.append(OperationStep(name=_rotation_of(secret), before={"rotated": credential.rotated}))
         if credential.next_login is None:
-            draw = draw_login(cluster, secret, credential, f"PostgresOperation {operation.metadata.name} asks for it")
+            draw = draw_login(cluster, secret, credential, f"requested by PostgresOperation {operation.metadata.name}")
             if isinstance(draw, Blocked):
                 return failed(str(draw))
             draws.append(draw)
     if not waiting:
         logins = [f"{secret.role} as {cluster.context.credentials[secret.role].username}" for secret in secrets]
         return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}")
-    message = f"the database learns new passwords: {', '.join(waiting)}"
+    message = f"setting new passwords in the database: {', '.join(waiting)}"
     return Progress(Phase.RUNNING, message, tuple(begun), tuple(draws))
 
 
@@ -57,7 +57,7 @@ def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
     if not name:
         secrets = [secret for secret in cluster.role_secrets if rotation(cluster.context, secret) is not None]
         secrets = [secret for secret in secrets if not _objection(cluster, secret)]
-        return secrets or "no role of this cluster rotates by itself; name one"
+        return secrets or "no role of this cluster has rotation enabled; specify a role"
     secret = next((secret for secret in cluster.role_secrets if secret.role == name), None)
     if secret is None:
         return f"there is no role {name} with a Secret"

@@ -105,7 +105,7 @@ class RebuildMember(_MemberStep):
         return Impact.RESTART_REPLICA
 
     def describe(self) -> str:
-        return f"copy the data of {self.member} anew"
+        return f"reinitialize {self.member}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -149,13 +149,13 @@ class StartUpgrade(_PodStep):
         if self.moment and self.only_check:
             return f"check whether the data of {self.moment} can be restored in {self.member}"
         if self.no_server:
-            return f"restore the data of {self.moment} in {self.member}, beside the present ones"
+            return f"restore the data of {self.moment} in {self.member}, next to the current data"
         if self.moment:
-            return f"restore the data of {self.moment} in {self.member}, beside the present ones, and exchange them"
+            return f"restore the data of {self.moment} in {self.member}, next to the current data, then swap them"
         if self.only_check:
             return f"check whether {self.member} can be upgraded to PostgreSQL {self.target}"
         if self.logical:
-            return f"let PostgreSQL {self.target} follow beside {self.member}, once every check has passed"
+            return f"replicate to PostgreSQL {self.target} in {self.member}, once every check has passed"
         return f"upgrade {self.member} to PostgreSQL {self.target}, once every check has passed"
 
 
@@ -171,7 +171,7 @@ class ExchangeData(_PodStep):
     version: str
 
     def describe(self) -> str:
-        return f"let the prepared data take over in {self.member}"
+        return f"switch to the prepared data in {self.member}"
 
 
 def copy_of(operation: str) -> str:
@@ -187,7 +187,7 @@ class CopyBeside(_PodStep):
     operation: str
 
     def describe(self) -> str:
-        return f"copy PostgreSQL {self.version} to {self.member}, beside its data"
+        return f"copy PostgreSQL {self.version} to {self.member}, next to its data"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -195,7 +195,7 @@ class GiveUp(_PodStep):
     """Cancel a pod's upgrade preparations. The current version keeps running."""
 
     def describe(self) -> str:
-        return f"end what {self.member} prepares for the upgrade"
+        return f"cancel the upgrade preparations in {self.member}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -226,7 +226,7 @@ class ReadUpgrade(_PodStep):
     operation: str
 
     def describe(self) -> str:
-        return f"read how far the upgrade of {self.member} is"
+        return f"read the upgrade progress of {self.member}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -271,4 +271,4 @@ class RequestBackup(Step):
         return f"Pod/{self.pod}"
 
     def describe(self) -> str:
-        return f"make a full base backup in {self.pod}"
+        return f"take a full base backup in {self.pod}"

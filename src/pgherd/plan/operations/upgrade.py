@@ -79,20 +79,22 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     arguments = operation.spec.arguments
     target, only_check = arguments.get("to", ""), only_checks(operation)
     if not target.isdecimal():
-        return failed("arguments.to names no version")
+        return failed("arguments.to is not a major version")
     version = raised_version(cluster.context)
     begun, report = operation.step(CHECK), report_on(cluster, operation)
     if begun is None:
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and version is None:
                 return pending(f"waits until spec.postgresql.version is {target}", look_again=False)
-            return failed("spec.postgresql.version does not ask for it any more")
+            return failed("spec.postgresql.version no longer requests this version")
         return _begin(cluster, operation, only_check=only_check)
     if is_logical(operation) and version is None and not only_check and report and report.phase in ("check", "ready"):
-        return given_up(cluster, operation, "spec.postgresql.version does not ask for it any more")
+        return given_up(cluster, operation, "spec.postgresql.version no longer requests this version")
     if report is None and not only_check and cluster.context.server_version == target:
         # The pod that had the report has been recreated.
-        report = UpgradeReport(operation=operation.metadata.name, phase="done", message=f"PostgreSQL {target} serves")
+        report = UpgradeReport(
+            operation=operation.metadata.name, phase="done", message=f"PostgreSQL {target} is running"
+        )
     if (report is None or report.phase in ("check", "ready")) and (former := lost_the_lead(cluster, begun)):
         # An in-place upgrade is retried on the new primary. A logical one is not, because the retry would be in place.
         return _refused(cluster, operation, former) if is_logical(operation) else failed(former)
@@ -111,12 +113,12 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
 def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) -> Progress:
     runs, target = cluster.context.server_version, int(operation.spec.arguments["to"])
     if runs and target == int(runs):
-        return succeeded(f"PostgreSQL {runs} runs already")
+        return succeeded(f"PostgreSQL {runs} is already running")
     if runs and target < int(runs):
-        cure = f"after an upgrade, pgherd upgrade {cluster.observed.key.name} --back returns to the former version"
-        return failed(f"PostgreSQL {runs} runs, and its data cannot be made older. Cure: {cure}")
+        cure = f"after an upgrade, pgherd upgrade {cluster.observed.key.name} --back rolls back to the previous version"
+        return failed(f"PostgreSQL {runs} is running and cannot be downgraded. To fix: {cure}")
     if cluster.context.is_standby:
-        return failed("a standby cluster cannot be upgraded; upgrade its source, and make it anew")
+        return failed("a standby cluster cannot be upgraded; upgrade its source, then recreate the standby")
     leader, patroni = cluster.observed.leader, cluster.observed.patroni
     if leader is None or not leader.is_healthy or not isinstance(patroni, PatroniCluster):
         return pending("there is no healthy primary")
@@ -134,7 +136,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         if instance is not leader and not (instance.streams and instance.follows(_timeline(leader), MAX_LAG))
     ]
     if behind:
-        return pending(f"not close behind the primary: {', '.join(behind)}")
+        return pending(f"not caught up with the primary: {', '.join(behind)}")
     if not only_check and kept_already(cluster, "upgrade"):
         return _confirm_last_upgrade(cluster, operation, leader)
     return _check(cluster, operation, leader, CHECK)
@@ -165,7 +167,7 @@ def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader
         return running(said(report) or LOOKING, None, *asked_again(cluster, check, begun))
     if report.phase == "failed":
         return _refused(cluster, operation, report.message)
-    return running("the data from before the last upgrade are removed", None, *forget(cluster, operation))
+    return running("deleting the data from before the last upgrade", None, *forget(cluster, operation))
 
 
 def _timeline(leader: Instance) -> int:
@@ -185,16 +187,16 @@ def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report:
             return _give_up(cluster, operation)
         return running(report.message)
     if operation.step(MEMBERS) is None:
-        return running(f"{leader.name} serves PostgreSQL {target}", OperationStep(name=MEMBERS))
+        return running(f"{leader.name} runs PostgreSQL {target}", OperationStep(name=MEMBERS))
     others = [
         instance.name
         for instance in cluster.observed.instances
         if instance is not leader and not (instance.is_healthy and instance.server_version == target)
     ]
     if others:
-        return running(f"PostgreSQL {target} serves; {', '.join(others)} joins")
+        return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
     if report.phase != "done":
-        return running(f"PostgreSQL {target} serves; statistics and extensions follow")
+        return running(f"PostgreSQL {target} is running; statistics and extensions follow")
     message = f"{report.message}; {way_back(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
@@ -202,7 +204,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report:
 
 
 def _give_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    failure = _fail(cluster, "the member that was being upgraded is gone; another one leads")
+    failure = _fail(cluster, "the member that was being upgraded is gone; another one takes over")
     return replace(failure, act=(end_pause(cluster, operation), *failure.act))
 
 

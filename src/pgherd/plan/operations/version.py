@@ -35,7 +35,7 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     if version is None:
         returns = any(one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ())
         if FAILED_AT in annotations and cluster.context.server_version and not returns:
-            yield annotate(cluster, {FAILED_AT: None}, "nothing is to be upgraded any more")
+            yield annotate(cluster, {FAILED_AT: None}, "no upgrade is pending")
         return
     present, target = version
     subject = f"PostgreSQL {present} → {target}"
@@ -61,8 +61,8 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
 def _no_operations(cluster: Cluster) -> str:
     if reason := cluster.observed.unread.get(KIND):
         cure = f"grant the operator the rules of its chart for {GROUP}"
-        return f"an upgrade is written down as a {KIND}, and the operator may not list these: {reason}. Cure: {cure}"
-    return f"an upgrade needs the kind {KIND}. Cure: pgherd crd | kubectl apply --server-side -f -"
+        return f"an upgrade needs a {KIND}, and the operator may not list these: {reason}. To fix: {cure}"
+    return f"an upgrade needs the kind {KIND}. To fix: pgherd crd | kubectl apply --server-side -f -"
 
 
 def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
@@ -79,7 +79,7 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > FORMER_DATA_KEPT_FOR:
         name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
         if name not in {operation.metadata.name for operation in operations}:
-            reason = f"the upgrade was {FORMER_DATA_KEPT_FOR.days} days ago, and nobody returned"
+            reason = f"the upgrade was {FORMER_DATA_KEPT_FOR.days} days ago and was not rolled back"
             yield CreateOperation(reason=reason, manifest=_manifest(cluster, name, "Confirm", {}))
 
 
@@ -105,11 +105,11 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
     if not may_upgrade(cluster.context):
         return "the option major_version_upgrade_mode is off, and the team is not in its allow list"
     if cluster.context.is_standby:
-        return "a standby cluster cannot be upgraded; upgrade its source, and make it anew"
+        return "a standby cluster cannot be upgraded; upgrade its source, then recreate the standby"
     if failed_at:
         return (
-            f"an upgrade failed or was taken back at {failed_at}{_last_message(cluster)}. Cure: remove the annotation "
-            f"{FAILED_AT} once it can succeed, or take spec.postgresql.version back"
+            f"an upgrade failed or was reverted at {failed_at}{_last_message(cluster)}. To fix: remove the annotation "
+            f"{FAILED_AT} once it can succeed, or revert spec.postgresql.version"
         )
     return ""
 

@@ -55,16 +55,16 @@ def _resize(claim: PersistentVolumeClaim, wanted: Size, what: str) -> PatchObjec
 def _lower(cluster: Cluster, claim: PersistentVolumeClaim, wanted: Size) -> PatchObject | Blocked:
     requested, present = claim.spec.storage, claim.capacity
     if parse(present) < parse(wanted.text):
-        return _resize(claim, wanted, "lower the request, which the volume has not grown to,")
+        return _resize(claim, wanted, "lower the unfulfilled request")
     name = f"PersistentVolumeClaim/{claim.metadata.name}"
     if parse(present) < parse(requested):
         least = f"{parse(present) // GIBIBYTE + 1}Gi"
         return Blocked(
             f"lower the request of {name} from {requested} to {wanted.text}",
-            f"Kubernetes accepts only more than the present size ({present}). Cure: set spec.volume.size to {least}",
+            f"the request must exceed the current capacity ({present}). To fix: set spec.volume.size to {least}",
         )
     return Blocked(
         f"shrink {name} from {requested} to {wanted.text}",
-        f"Kubernetes cannot shrink a volume. Cure: pgherd move {cluster.observed.key.name} copies the data to "
+        f"Kubernetes cannot shrink a volume. To fix: pgherd move {cluster.observed.key.name} copies the data to "
         "new ones; or set spec.volume.size back",
     )

@@ -35,7 +35,7 @@ def room_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     ]
     leader = observed.leader
     if leader is not None and leader.name in volumes and volumes[leader.name].read_only:
-        message = f"{leader.name} takes no writes: {why_read_only(observed, leader)}"
+        message = f"{leader.name} accepts no writes: {why_read_only(observed, leader)}"
         return (DerivedCondition(kind, False, Reason.READ_ONLY, "; ".join([message, *filling])),)
     if filling:
         return (DerivedCondition(kind, False, Reason.FILLING, "; ".join(filling)),)
@@ -54,10 +54,10 @@ def why_read_only(observed: Observed, leader: Instance) -> str:
     """Explain why the leader is read-only and how to fix it."""
     volume = data_volume(leader.member)
     if volume is not None and is_shared(observed, leader.name, volume):
-        full, cure = "the disk that its volume shares with others is nearly full", "make room on that disk"
+        full, cure = "the disk that its volume shares with others is nearly full", "free space on that disk"
     else:
-        full, cure = "its volume is nearly full", "a larger spec.volume.size"
-    return f"{full}. Cure: {cure}; or make room, in transactions that begin with BEGIN READ WRITE"
+        full, cure = "its volume is nearly full", "increase spec.volume.size"
+    return f"{full}. To fix: {cure}; or delete data in a transaction started with BEGIN READ WRITE"
 
 
 def _is_filling(volume: DataVolume, *, shared: bool) -> bool:
@@ -69,5 +69,5 @@ def _sentence(name: str, volume: DataVolume, *, shared: bool) -> str:
     used = f"over {volume.used // 5 * 5} %"
     if shared:
         return f"the disk that the volume of {name} shares with others is {used} full"
-    when = f", and nothing will be left at about {volume.full} if that goes on" if volume.full else ""
+    when = f", and at this rate it will be full at about {volume.full}" if volume.full else ""
     return f"{name} has used {used} of its volume{when}"

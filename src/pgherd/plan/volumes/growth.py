@@ -51,7 +51,7 @@ def wanted_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
     kept = min(limit, largest)
     if kept <= declared.gibibytes:
         return declared
-    return Size(kept, f"{kept}Gi", "the volumes of all members have one size, and grew to it")
+    return Size(kept, f"{kept}Gi", "the volumes of the other members have grown to this size")
 
 
 def _used(instance: Instance, size: int) -> int:

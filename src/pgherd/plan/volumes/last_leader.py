@@ -49,7 +49,7 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
         step = hand_over(observed, patroni, reason, others)
         if isinstance(step, Switchover):
             yield step
-            yield Wait(reason="member 0 leads first", seconds=LOOK_AGAIN)
+            yield Wait(reason="switching over to member 0 first", seconds=LOOK_AGAIN)
 
 
 def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:
@@ -59,7 +59,7 @@ def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:
     is_needed = leader.ordinal or any(LED in claim.metadata.annotations for claim in kept.values())
     if leader.ordinal in kept and is_needed and _mark(kept[leader.ordinal]) != mark:
         yield PatchObject(
-            reason=f"{leader.name} led when the cluster was deleted, and the volumes stay",
+            reason=f"{leader.name} was the leader when the cluster was deleted, and the volumes stay",
             kind="PersistentVolumeClaim",
             namespace=observed.key.namespace,
             name=f"pgdata-{leader.name}",
@@ -79,18 +79,18 @@ def why_not_start(cluster: Cluster) -> str:
     claims = ", ".join(f"pgdata-{name}-{ordinal}" for ordinal in sorted(kept) if ordinal)
     if 0 not in kept:
         return (
-            f"{claims} of an earlier cluster of this name are there, and pgdata-{name}-0 is not: member 0 would begin "
+            f"{claims} remain from an earlier cluster, but pgdata-{name}-0 is missing: member 0 would create "
             "an empty database, and those with data could not join it. Make a copy of that volume named "
-            f"pgdata-{name}-0, or delete these claims to begin anew"
+            f"pgdata-{name}-0, or delete these claims to start empty"
         )
     led = {ordinal: int(text) for ordinal, claim in kept.items() if (text := _mark(claim)).isdigit()}
     last = max(led, key=lambda ordinal: (led[ordinal], -ordinal), default=0)
     if last == 0:
         return ""
     return (
-        f"{name}-{last} led when the earlier cluster of this name was deleted, and member 0, which starts first, may "
-        f"lack rows: they would be lost. Replace pgdata-{name}-0 by a copy of pgdata-{name}-{last}. Then, or to begin "
-        f"with what member 0 has, take the annotation {LED} off pgdata-{name}-{last}"
+        f"{name}-{last} was the leader when the earlier cluster was deleted. Member 0 starts first and may "
+        f"lack rows, which would be lost. Replace pgdata-{name}-0 with a copy of pgdata-{name}-{last}, or accept "
+        f"the loss. Then remove the annotation {LED} from pgdata-{name}-{last}"
     )
 
 

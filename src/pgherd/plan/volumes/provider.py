@@ -25,7 +25,7 @@ ASKED = "pgherd.io/volume-asked"
 LATER = "later"
 """Suffix of that annotation while AWS accepts no changes."""
 LOOK_AGAIN, LOOK_LATER = timedelta(seconds=30), timedelta(minutes=10)
-OPTIMIZES = "AWS still optimizes it after its last change, or has changed it four times in 24 hours"
+OPTIMIZES = "AWS is still optimizing it after its last change, or has changed it four times in 24 hours"
 LEAST_IOPS, LEAST_THROUGHPUT = 3000, 125
 """Lower values in a manifest are ignored (spec api 2.5.2)."""
 
@@ -88,10 +88,10 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
         if (seconds := _patience(asked, cluster.now, LOOK_LATER if later else LOOK_AGAIN)) > 0:
             if later:
                 yield Blocked(f"adjust the volume of PersistentVolumeClaim/{name} ({wish})", OPTIMIZES)
-            yield Wait(reason=f"AWS works on the volume of {name}", seconds=seconds)
+            yield Wait(reason=f"AWS is modifying the volume of {name}", seconds=seconds)
             continue
         yield AdjustVolume(
-            reason=size.reason if mode == "ebs" else "spec.volume says so",
+            reason=size.reason if mode == "ebs" else "it does not match spec.volume",
             namespace=cluster.observed.key.namespace,
             claim=name,
             uid=claim.metadata.uid,

@@ -39,12 +39,12 @@ def plan_forgotten_state(cluster: Cluster) -> Iterator[Step]:
         return
     if not claims and not observed.instances:
         yield ForgetState(
-            reason="they are of an earlier cluster, whose data are gone; members would wait for its leader",
+            reason="they belong to an earlier cluster whose data is gone; members would wait for its leader",
             cluster=name,
             namespace=observed.key.namespace,
             objects=tuple((kind, view.metadata.name, view.metadata.uid) for kind, view in left),
         )
-    yield Wait(reason="what is left of an earlier cluster of this name goes first", seconds=LOOK_AGAIN)
+    yield Wait(reason="deleting the remains of an earlier cluster with this name", seconds=LOOK_AGAIN)
 
 
 def _is_older(cluster: Cluster, view: View) -> bool:
