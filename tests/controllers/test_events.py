@@ -72,7 +72,7 @@ def test_a_member_that_is_not_well_is_told_in_the_same_words() -> None:
     seen = make_cluster([LEADER, CRASHING.but(template=current), REPLICA], spec=LARGE, was=SMALL)
     (sentence,) = {reason for item in forecast(seen.observed, seen.config, NOW).steps for reason in item.waits_for}
     facts = StatusFacts(
-        seen.observed, plan_cluster(seen), replica_count(seen.context), former={"PostgresClusterStatus": "Running"}
+        seen.observed, plan_cluster(seen), replica_count(seen.context), previous={"PostgresClusterStatus": "Running"}
     )
     degraded = next(one for one in derive_status(facts, "now")["conditions"] if one["type"] == "Degraded")
     assert sentence == degraded["message"]

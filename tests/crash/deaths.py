@@ -20,7 +20,7 @@ from localkube.request import Target
 
 WRITES = ("create", "update", "patch", "delete", "deletecollection")
 TOLD = ("events", "leases.coordination.k8s.io")
-FOR_EVER = 3600.0
+FOREVER = 3600.0
 
 
 @dataclass
@@ -55,7 +55,7 @@ class Meeting(Rule):
         if made.action == "status":
             made.code = int(what) if what else 500
             made.retry_after = 1 if what == "429" else None
-        made.seconds = FOR_EVER
+        made.seconds = FOREVER
         return made
 
     def fits(self, target: Target) -> bool:
@@ -72,7 +72,7 @@ class Meeting(Rule):
         self.effects.append(effect)
         met = len(self.effects) == self.at
         if met and self.what.startswith("dies"):
-            self.faults.rules.insert(0, _Wall("hang", seconds=FOR_EVER, times=0))
+            self.faults.rules.insert(0, _Wall("hang", seconds=FOREVER, times=0))
             self.dead.set()
         return met
 

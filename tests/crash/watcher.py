@@ -79,9 +79,9 @@ class Watcher:
             return
         group = self._kubelet.groups[cluster]
         others = [one for name, one in pods.items() if name != metadata["name"]]
-        sick = [one["metadata"]["name"] for one in others if not _is_ready(one)]
-        if sick:
-            self.violations.append(f"{metadata['name']} was ended while {', '.join(sick)} was not ready")
+        unhealthy = [one["metadata"]["name"] for one in others if not _is_ready(one)]
+        if unhealthy:
+            self.violations.append(f"{metadata['name']} was ended while {', '.join(unhealthy)} was not ready")
         if others and known["metadata"]["labels"].get("spilo-role") == "master" and group.leader == metadata["name"]:
             self.violations.append(f"{metadata['name']} was ended while it led")
 

@@ -1,4 +1,4 @@
-"""A look into the past: it is read, what was lost comes back from it, and temporary clone, deleted when it expires with its volume."""
+"""A temporary clone is read, lost data is recovered from it, and it is deleted with its volume when it expires."""
 
 from __future__ import annotations
 

@@ -197,8 +197,8 @@ def test_a_step_says_which_member_it_waits_for(replica: One, reason: str) -> Non
 
 
 def test_a_member_that_needs_manual_repair_stays_and_holds_back() -> None:
-    sick = REPLICA.but(tags={"waits_for_copy": "its history is another one"}, template=template(LARGE))
-    ahead = ahead_of(make_cluster([LEADER, sick], spec=LARGE, was=SMALL))
+    unhealthy = REPLICA.but(tags={"waits_for_copy": "its history is another one"}, template=template(LARGE))
+    ahead = ahead_of(make_cluster([LEADER, unhealthy], spec=LARGE, was=SMALL))
     assert [str(blocked) for blocked in ahead.blocked] == [
         f"recreate Pod/{ZERO} (the pod template changed: container postgres: resources) is held back: "
         f"{ONE} is not healthy"

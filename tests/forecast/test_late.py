@@ -19,14 +19,14 @@ from desired.variations import VARIATIONS
 from forecast.test_changes import POSSIBLE, changed, living
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
-from pgherd.forecast.simulation import HAPPENINGS
+from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact, Step
 
 GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
 PASSES = 400
-BETWEEN = st.lists(st.lists(st.sampled_from(HAPPENINGS), max_size=8), max_size=12)
+BETWEEN = st.lists(st.lists(st.sampled_from(TRANSITIONS), max_size=8), max_size=12)
 """The transitions between the first passes, in this order."""
 
 
@@ -43,8 +43,8 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
         for step in plan.effects:
             take_effect(world, step)
         before = world.observed
-        for happen in between[number] if number < len(between) else HAPPENINGS:
-            happen(world)
+        for transition in between[number] if number < len(between) else TRANSITIONS:
+            transition(world)
         world.now += PASS
         if number >= len(between) and world.observed is before and not list(plan.steps):
             return steps

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from pgherd.facts.key import Key
 from pgherd.history.durations import measured
 from pgherd.history.ledger import Cause, Ledger, Origin
-from pgherd.history.recording import LONGEST, Moment, begin, fail, foretell, identity, rest, rested
+from pgherd.history.recording import LONGEST, Moment, add_forecast, begin, fail, identity, rest, rested
 from pgherd.history.sentences import deviations, outcome
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
@@ -85,7 +85,7 @@ def restart(member: str, started_at: str = "") -> RestartMember:
 
 def test_a_restart_that_patroni_reports_late_belongs_to_its_change() -> None:
     """The cluster was at rest for a moment, because no member had a pending restart yet."""
-    ledger = foretell(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()])
+    ledger = add_forecast(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()])
     ledger = rest(ledger, (), at(2))
     assert "forecast, but not done yet: restart PostgreSQL in demo-0" in outcome(ledger.entries[-1])
     ledger = rest(begin(ledger, plan(restart("demo-0")), (), at(5)), (), at(9))
@@ -98,8 +98,8 @@ def test_a_restart_that_patroni_reports_late_belongs_to_its_change() -> None:
 
 
 def test_other_later_steps_are_entries_of_their_own() -> None:
-    ended = rest(foretell(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()]), (), at(2))
-    assert len(begin(ended, plan(ONE), (), at(5)).entries) == 2, "not foretold"
+    ended = rest(add_forecast(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()]), (), at(2))
+    assert len(begin(ended, plan(ONE), (), at(5)).entries) == 2, "not predicted"
     assert len(begin(ended, plan(restart("demo-0")), (), at(3600)).entries) == 2, "much later"
     assert len(begin(ended, plan(restart("demo-0")), EDIT, at(5)).entries) == 2, "another change"
 

@@ -24,8 +24,8 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.effects import take_effect
-from pgherd.forecast.pods import pods_are_counted, pods_start
-from pgherd.forecast.simulation import HAPPENINGS
+from pgherd.forecast.pods import pods_start, statefulset_scales
+from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
@@ -33,10 +33,10 @@ from pgherd.plan.status import StatusFacts, derive_status
 from plan.invariants import assert_allowed, assert_plan_allowed, ends_all_members
 from plan.worlds import KEY, NOW, make_cluster
 
-NOBODY_HAS_IT = "registry.invalid/missing:1"
+MISSING_IMAGE = "registry.invalid/missing:1"
 """An image with which no pod starts."""
 BETWEEN_PASSES = timedelta(seconds=5)
-TROUBLES = ("nothing", "edit", "remove", "flag", "silence", "sick", "crash", "orphan", "lag")
+TROUBLES = ("nothing", "edit", "remove", "flag", "silence", "unhealthy", "crash", "orphan", "lag")
 
 
 @dataclass
@@ -124,18 +124,18 @@ class Life:
     def derive(self, plan: Plan) -> dict[str, Any]:
         """The status after this plan."""
         observed = self.look()
-        account = StatusFacts(observed, plan, replica_count(self.world.context), former=self.status)
+        account = StatusFacts(observed, plan, replica_count(self.world.context), previous=self.status)
         return derive_status(account, self.world.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
 
     # --- what happens without both
 
-    def happen(self, happening: Callable[[World], None]) -> bool:
+    def transition(self, happening: Callable[[World], None]) -> bool:
         """True if anything happened. A pod with a missing image does not start, and no leader is removed."""
         before = self.world.observed
         happening(self.world)
         if happening is pods_start:
             self._keep_from_starting()
-        if happening is pods_are_counted:
+        if happening is statefulset_scales:
             self._assert_leader_stays(before)
         if self.asleep and (leader := self.world.observed.leader) is not None:
             assert leader.ordinal == 0, "a member leads that may lack the rows of the last moment"
@@ -145,7 +145,7 @@ class Life:
         return self.world.observed is not before
 
     def everything_happens(self) -> bool:
-        moved = [self.happen(happening) for happening in HAPPENINGS]
+        moved = [self.transition(happening) for happening in TRANSITIONS]
         return any(moved)
 
     def settle(self, passes: int = 200) -> None:
@@ -176,7 +176,7 @@ class Life:
                 self.answers = not self.answers
             case "flag":
                 self._change(name, lambda instance: replace(instance, flagged=True))
-            case "sick":
+            case "unhealthy":
                 self._change(name, _unhealthy)
             case "lag":
                 self._change(name, _lagging)
@@ -215,8 +215,8 @@ class Life:
 
     def _keep_from_starting(self) -> None:
         def kept(instance: Instance) -> Instance:
-            sick = instance.images["postgres"] == NOBODY_HAS_IT and instance.member is None
-            return replace(_stopped(instance), trouble="ErrImagePull") if sick and instance.running else instance
+            unhealthy = instance.images["postgres"] == MISSING_IMAGE and instance.member is None
+            return replace(_stopped(instance), trouble="ErrImagePull") if unhealthy and instance.running else instance
 
         self.world.change_instances(kept)
 

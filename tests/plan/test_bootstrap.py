@@ -27,7 +27,7 @@ def state(kind: str, part: str) -> dict[str, Any]:
 
 def told(*members: One, patroni: str = SILENT, **around: Any) -> list[str]:
     made = plan(list(members), patroni=patroni, **around)
-    (section,) = [section for section in made.sections if section.concern == "first start"]
+    (section,) = [section for section in made.sections if section.concern == "bootstrap"]
     return [str(one) for one in section.blocked if one.alarm]
 
 
@@ -74,7 +74,7 @@ def test_it_is_a_condition_that_does_not_change_by_itself() -> None:
     statuses = []
     for one in (seen, late):
         made = plan([MUTE], patroni=SILENT)
-        former = derive_status(StatusFacts(one.observed, made, replica_count(one.context), former=former), "now")
+        former = derive_status(StatusFacts(one.observed, made, replica_count(one.context), previous=former), "now")
         statuses.append(former)
     assert same(*statuses)
     assert former["PostgresClusterStatus"] == "Creating"

@@ -62,7 +62,7 @@ def test_smallest_lag_then_lowest_ordinal_as_a_number() -> None:
 
 
 def test_who_goes_away_is_not_taken() -> None:
-    assert chosen(REPLICA, SYNC, avoid={"db-2": "is sick"}) == "db-1"
+    assert chosen(REPLICA, SYNC, avoid={"db-2": "is unhealthy"}) == "db-1"
     assert "db-1: is about to go away" in chosen(REPLICA, avoid={"db-1": "is about to go away"})
 
 

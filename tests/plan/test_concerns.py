@@ -9,11 +9,11 @@ from plan.worlds import LEADER, REPLICA, plan
 
 STARTS_PODS = {"pods", "configuration", "role of the cluster", "rolling update", "removal"}
 FOLLOWS = {
-    "finalizer": {"end of a look"},
-    "place": STARTS_PODS
-    | {"marks", "take-over", "endpoints", "services", "disruption budgets", "network policy", "poolers"},
+    "finalizer": {"clone expiry"},
+    "discovery": STARTS_PODS
+    | {"marks", "takeover", "endpoints", "services", "disruption budgets", "network policy", "poolers"},
     "marks": STARTS_PODS,
-    "surroundings": STARTS_PODS | {"poolers", "logical backup", "backup proof"},
+    "service account": STARTS_PODS | {"poolers", "logical backup", "backup proof"},
     "secrets": STARTS_PODS | {"logical backup", "backup proof"},
     "pooler secret": {"poolers"},
     "users of sidecars": STARTS_PODS,

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
 from pgherd.facts.view import fields
-from pgherd.forecast.simulation import HAPPENINGS
+from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.deletion.tear_down import FINALIZER
-from plan.life import NOBODY_HAS_IT, Life
+from plan.life import MISSING_IMAGE, Life
 from plan.worlds import lines
 
 IMAGE = "registry.example/spilo:1"
@@ -23,7 +23,7 @@ CHANGES = st.fixed_dictionaries(
     optional={
         "numberOfInstances": st.integers(0, 4),
         "hibernated": st.booleans(),
-        "dockerImage": st.sampled_from([IMAGE, NOBODY_HAS_IT]),
+        "dockerImage": st.sampled_from([IMAGE, MISSING_IMAGE]),
         "resources": st.sampled_from(["1", "2"]).map(lambda cpu: {"requests": {"cpu": cpu}}),
         "podAnnotations": st.sampled_from([{}, {"a": "1"}, {"a": "2", "b": "1"}]),
         "volume": st.sampled_from([{"size": "5Gi"}, {"size": "7Gi"}]),
@@ -82,8 +82,8 @@ def test_any_history_ends_as_wanted(
     for change in changes:
         for _ in range(rng.randint(0, 8)):
             life.reconcile()
-            for happening in rng.sample(HAPPENINGS, rng.randint(0, len(HAPPENINGS))):
-                life.happen(happening)
+            for happening in rng.sample(TRANSITIONS, rng.randint(0, len(TRANSITIONS))):
+                life.transition(happening)
             life.trouble(rng)
         life.change(**change)
     life.change(**LAST, numberOfInstances=last, hibernated=asleep)
@@ -113,7 +113,7 @@ def test_a_clean_life(parallel: bool) -> None:
 def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> None:
     life = Life.begin(volume={"size": "9Gi"}, numberOfInstances=3)
     life.settle()
-    life.change(dockerImage=NOBODY_HAS_IT)
+    life.change(dockerImage=MISSING_IMAGE)
     with pytest.raises(AssertionError, match="no end in sight"):
         life.settle(30)
     instances = life.world.observed.instances
@@ -149,8 +149,8 @@ def test_deletion_from_any_moment_leaves_nothing(rng: Random, before: int) -> No
     life = Life.begin({"enable_finalizers": True}, volume={"size": "5Gi"})
     for _ in range(before):
         life.reconcile()
-        for happening in rng.sample(HAPPENINGS, rng.randint(0, len(HAPPENINGS))):
-            life.happen(happening)
+        for happening in rng.sample(TRANSITIONS, rng.randint(0, len(TRANSITIONS))):
+            life.transition(happening)
     if not life.resource.metadata.finalizers:
         life.reconcile()
     assert life.resource.metadata.finalizers == (FINALIZER,)
@@ -158,9 +158,9 @@ def test_deletion_from_any_moment_leaves_nothing(rng: Random, before: int) -> No
     for number in range(60):
         plan = life.reconcile()
         # First in any order, then fairly: chance alone may never let the pods end.
-        happenings = HAPPENINGS if number > 30 else rng.sample(HAPPENINGS, rng.randint(0, len(HAPPENINGS)))
+        happenings = TRANSITIONS if number > 30 else rng.sample(TRANSITIONS, rng.randint(0, len(TRANSITIONS)))
         for happening in happenings:
-            life.happen(happening)
+            life.transition(happening)
         if not life.resource.metadata.finalizers:
             break
         assert list(plan.steps)

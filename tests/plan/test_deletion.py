@@ -14,7 +14,7 @@ from desired.contexts import configuration
 from operation_objects import operation
 from pgherd.controllers.planning import is_going, plan_tear_down
 from pgherd.facts.observed import Observed
-from pgherd.plan.deletion.preview import deletion_outlook
+from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.plan.steps import Delete
 from plan.worlds import LEADER, NOW, REPLICA, TERMINATING, deleted, effects, lines, observed
 
@@ -248,12 +248,12 @@ def test_no_deletion_names_another_object_than_the_one_seen() -> None:
 
 def test_what_goes_and_what_stays_is_known_before() -> None:
     seen = world()
-    everything = deletion_outlook(seen, configuration(), NOW)
+    everything = deletion_preview(seen, configuration(), NOW)
     assert everything.goes[:3] == ("StatefulSet/acid-demo", "Pod/acid-demo-0", "Pod/acid-demo-1")
     assert everything.stays == {}
     assert everything.data == "The data on 3 volumes will be lost."
     keeps = {"enable_persistent_volume_claim_deletion": False, "delete_annotation_name_key": "confirm"}
-    careful = deletion_outlook(seen, configuration(**keeps), NOW)
+    careful = deletion_preview(seen, configuration(**keeps), NOW)
     reason = "volumes are kept by the configuration"
     assert careful.stays == {f"PersistentVolumeClaim/pgdata-acid-demo-{ordinal}": reason for ordinal in (0, 1, 4)}
     assert careful.data == "Its data is kept on 3 volumes."
@@ -277,7 +277,7 @@ def test_the_archive_is_among_what_stays(status: str, message: str, data: str) -
     assert seen.resource is not None
     condition = {"type": "BackedUp", "status": status, "message": message, "lastTransitionTime": "2026-03-01T10:00:00Z"}
     told = msgspec.structs.replace(seen.resource, status=msgspec.Raw(msgspec.json.encode({"conditions": [condition]})))
-    outlook = deletion_outlook(replace(seen, resource=told), configuration(), NOW)
+    outlook = deletion_preview(replace(seen, resource=told), configuration(), NOW)
     assert outlook.stays == {"archive": message}
     assert outlook.data == data
 
@@ -286,5 +286,5 @@ def test_volumes_that_a_person_may_not_see_are_not_said_to_be_none() -> None:
     seen = world()
     children = {kind: views for kind, views in seen.children.items() if kind != "PersistentVolumeClaim"}
     blind = replace(seen, children=children, unread={"PersistentVolumeClaim": "claims may not be listed"})
-    told = deletion_outlook(blind, configuration(), NOW).data
+    told = deletion_preview(blind, configuration(), NOW).data
     assert told == "Its data may be lost: its volumes cannot be listed (claims may not be listed)."

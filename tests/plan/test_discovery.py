@@ -38,7 +38,7 @@ def test_one_pod_may_move(options: dict[str, Any], option: str, wanted: int, hel
     """It ends before the next one begins. A second one beside it is held up until it has moved."""
     spec, was = {"numberOfInstances": wanted}, {"numberOfInstances": 1}
     made = plan([LEADER], options=options, had={}, spec=spec, was=was)
-    assert any(option in line for line in lines(made, "place")) is held
+    assert any(option in line for line in lines(made, "discovery")) is held
     assert bool(effects(made, "pods")) is not held
 
 

@@ -117,8 +117,8 @@ def test_replicas_take_over_a_decrease_a_minute_after_their_primary() -> None:
 
 
 def test_restart_waits_until_all_are_well() -> None:
-    sick = REPLICA.but(state="starting")
-    assert members(LEADER.but(pending=MORE), REPLICA.but(pending=MORE), sick) == [
+    unhealthy = REPLICA.but(state="starting")
+    assert members(LEADER.but(pending=MORE), REPLICA.but(pending=MORE), unhealthy) == [
         ONE_BY_ONE,
         "restart PostgreSQL in acid-demo-1 is held back: acid-demo-2 is not healthy",
     ]

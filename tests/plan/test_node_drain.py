@@ -128,20 +128,22 @@ def test_a_node_that_is_not_heard_is_lost() -> None:
     assert lost(nodes) == {"b": "node b is not ready: Kubelet stopped posting node status."}
 
 
-@pytest.mark.parametrize(("sick", "healthy"), [(1, [True, False]), (0, [True, True])])
-def test_a_replica_on_a_lost_node_is_not_believed_and_a_leader_is(sick: int, healthy: list[bool]) -> None:
+@pytest.mark.parametrize(("unhealthy", "healthy"), [(1, [True, False]), (0, [True, True])])
+def test_a_replica_on_a_lost_node_is_not_believed_and_a_leader_is(unhealthy: int, healthy: list[bool]) -> None:
     """Patroni goes on naming the replica; the leader renews its lock. The status names either."""
     made = make_cluster([LEADER, REPLICA])
     placed = tuple(replace(one, node="ab"[one.ordinal]) for one in made.observed.instances)
-    gone = {"ab"[sick]: f"node {'ab'[sick]} is not ready: gone"}
+    gone = {"ab"[unhealthy]: f"node {'ab'[unhealthy]} is not ready: gone"}
     seen = replace(made.observed, instances=tuple(seen_on(gone, one) for one in placed))
     account = StatusFacts(
-        seen, plan_cluster(replace(made, observed=seen)), 2, former={"PostgresClusterStatus": "Running"}
+        seen, plan_cluster(replace(made, observed=seen)), 2, previous={"PostgresClusterStatus": "Running"}
     )
     conditions = {one["type"]: one for one in derive_status(account, "now")["conditions"]}
     assert [one.is_healthy for one in seen.instances] == healthy
-    state = "" if healthy[sick] else " is not healthy"
-    assert conditions["Degraded"]["message"] == f"acid-demo-{sick}{state} (node {'ab'[sick]} is not ready: gone)"
+    state = "" if healthy[unhealthy] else " is not healthy"
+    assert (
+        conditions["Degraded"]["message"] == f"acid-demo-{unhealthy}{state} (node {'ab'[unhealthy]} is not ready: gone)"
+    )
     assert conditions["Ready"]["message"] == "acid-demo-0 accepts writes"
 
 

@@ -63,8 +63,10 @@ def test_secrets_before_pods() -> None:
 
 def test_what_is_shared_is_made_and_never_changed() -> None:
     made = plan([], without="everything")
-    assert effects(made, "surroundings") == ["create ServiceAccount/postgres-pod", "create RoleBinding/postgres-pod"]
-    assert effects(plan([LEADER, REPLICA], options={"pod_service_account_name": "other"}, had={}), "surroundings") == [
+    assert effects(made, "service account") == ["create ServiceAccount/postgres-pod", "create RoleBinding/postgres-pod"]
+    assert effects(
+        plan([LEADER, REPLICA], options={"pod_service_account_name": "other"}, had={}), "service account"
+    ) == [
         "create ServiceAccount/other",
         "create RoleBinding/other",
     ]
@@ -178,5 +180,5 @@ def test_what_a_server_owns_differently_is_learned_and_not_applied_forever() -> 
 
 def test_a_fault_of_one_concern_leaves_the_others() -> None:
     made = plan([LEADER, REPLICA], options={"pod_service_account_definition": "{no"}, had={}, without=[BUDGET])
-    assert [section.concern for section in made.sections if section.fault] == ["surroundings"]
+    assert [section.concern for section in made.sections if section.fault] == ["service account"]
     assert effects(made) == [f"create {BUDGET}"]

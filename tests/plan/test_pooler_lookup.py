@@ -40,9 +40,9 @@ def catalogs(contents: dict[str, Contents | Unknown], *roles: str) -> Catalogs:
     )
 
 
-def install(database: str, problem: str, *, anew: bool = False) -> InstallLookup:
+def install(database: str, problem: str, *, drop_first: bool = False) -> InstallLookup:
     reason = f"{problem}; poolers need it to look up passwords"
-    return InstallLookup(reason=reason, database=database, schema="pooler", role="pooler", anew=anew)
+    return InstallLookup(reason=reason, database=database, schema="pooler", role="pooler", drop_first=drop_first)
 
 
 def test_no_pooler_needs_no_function() -> None:
@@ -103,7 +103,7 @@ def test_one_that_differs_is_replaced(found: FunctionFacts, problem: str) -> Non
 def test_one_that_is_not_the_operators_is_dropped_first(found: FunctionFacts) -> None:
     contents: dict[str, Contents | Unknown] = {"a": Contents(LookupFacts(True, found))}
     problem = "the existing function with this name is not the operator's"
-    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem, anew=True)]
+    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem, drop_first=True)]
 
 
 def test_schema_that_the_role_may_not_use() -> None:

@@ -10,7 +10,7 @@ import pytest
 from pgherd.errors import Fault
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.forecast.effects import take_effect
-from pgherd.forecast.pods import controllers_look
+from pgherd.forecast.pods import controllers_observe
 from pgherd.forecast.world import World
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
@@ -48,7 +48,7 @@ def test_a_pod_that_is_recreated_later_tells_what_changed() -> None:
     assert change.items() <= first.statefulset["metadata"]["annotations"].items()
     world = World(first.observed, first.postgresql, first.config, first.now)
     take_effect(world, next(step for step in plan_cluster(first).effects if isinstance(step, Apply)))
-    controllers_look(world)
+    controllers_observe(world)
     assert lines(plan_cluster(world.cluster), *MEMBERS)[0] == (
         "recreate Pod/acid-demo-1 (the pod template changed: container postgres: resources)"
     )
@@ -125,7 +125,7 @@ def test_one_member_is_recreated_in_place() -> None:
     ids=str,
 )
 def test_no_healthy_copy_goes_while_another_one_is_not_well(other: One, why: str | None) -> None:
-    """An outdated sick one goes itself; in all other cases the healthy ones stay."""
+    """An outdated unhealthy one goes itself; in all other cases the healthy ones stay."""
     told = rolling(LEADER.but(**OLD), REPLICA.but(**OLD), other, spec={"numberOfInstances": 3})
     if why is None:
         assert told == ["recreate Pod/acid-demo-2 (the pod template changed)", GO_ON]

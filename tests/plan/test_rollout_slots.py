@@ -14,7 +14,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.turns import TURN, turns
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.rollout_slots import needs_turn
+from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status
 from plan.worlds import FORMER, LEADER, NOW, REPLICA, One, effects, make_cluster
 
@@ -80,14 +80,14 @@ CHANGES: dict[str, tuple[list[One], dict[str, Any]]] = {
 def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
     members, around = CHANGES[change]
     made = make_cluster(members, **around)
-    assert needs_turn(plan_cluster(made))
+    assert needs_rollout_slot(plan_cluster(made))
     waiting = replace(made, observed=replace(made.observed, others_first=FIRST))
     plan = plan_cluster(waiting)
     assert effects(plan) == []
     assert {blocked.because for blocked in plan.blocked} == {FIRST}
     assert plan.wait is None, "it is woken when its turn comes"
     status = derive_status(
-        StatusFacts(waiting.observed, plan, len(members), former={"PostgresClusterStatus": "Running"}), "now"
+        StatusFacts(waiting.observed, plan, len(members), previous={"PostgresClusterStatus": "Running"}), "now"
     )
     [progressing] = [condition for condition in status["conditions"] if condition["type"] == "Progressing"]
     assert progressing["reason"] == "OthersFirst"
@@ -109,4 +109,4 @@ def test_quiet_changes_need_no_turn() -> None:
     )
     plan = plan_cluster(made)
     assert effects(plan)
-    assert not needs_turn(plan)
+    assert not needs_rollout_slot(plan)

@@ -174,7 +174,7 @@ def test_former_logins_are_dropped_after_the_retention_and_what_they_own_stays()
         "reassign objects of role/app250902 in database/shop to role/app",
         "drop role/app250902",
     ]
-    assert lines(plan_cluster(world.cluster), "former logins") == [
+    assert lines(plan_cluster(world.cluster), "expired logins") == [
         "drop role/app250101 is held back: it has its own privileges or default privileges in database shop; "
         "revoke them with DROP OWNED"
     ]

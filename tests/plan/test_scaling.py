@@ -169,7 +169,7 @@ def test_no_remaining_member_can_lead(stays: One, why: str) -> None:
             "the leader is not healthy",
         ),
     ],
-    ids=["no answer", "all down", "no leader", "sick leader"],
+    ids=["no answer", "all down", "no leader", "unhealthy leader"],
 )
 def test_no_member_is_removed_in_doubt(members: list[One], patroni: str, why: str, wait: str) -> None:
     assert scaling(*members, to=1, patroni=patroni) == (
@@ -227,7 +227,7 @@ def test_a_user_scaled_the_statefulset() -> None:
 
 
 def test_no_other_copy_goes_in_the_meantime() -> None:
-    """While the cluster shrinks, no healthy pod is recreated; a sick one is."""
+    """While the cluster shrinks, no healthy pod is recreated; a unhealthy one is."""
     old = REPLICA.but(template=FORMER)
     assert scaling(LEADER, old, REPLICA, to=2) == (2, [LESS, FIRST])
     told = scaling(old, LEADER.but(state="starting"), old, to=2)[1]

@@ -337,7 +337,7 @@ def test_it_is_a_condition_with_the_fix_and_the_cluster_runs() -> None:
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}}, was={}, extra=[broken]), "app")
     made = plan_cluster(seen)
     former = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
-    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), former=former), "now")
+    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), previous=former), "now")
     (progress,) = [one for one in status["conditions"] if one["type"] == "Progressing"]
     assert progress["reason"] == "Blocked"
     assert "delete the Secret to generate a new one" in progress["message"]

@@ -23,22 +23,22 @@ def silent(cluster: Any, name: str) -> Any:
 
 def test_the_label_goes_when_another_member_says_that_it_is_the_primary() -> None:
     cluster = silent(make_cluster([OLD, LEADER]), "acid-demo-0")
-    assert lines(plan_cluster(cluster), "former primaries") == [
+    assert lines(plan_cluster(cluster), "stale primaries") == [
         "remove the primary role label on Pod/acid-demo-0 (acid-demo-1 is the primary, and acid-demo-0 is unreachable)"
     ]
 
 
 def test_a_member_that_answers_keeps_its_label_to_itself() -> None:
-    assert lines(plan_cluster(make_cluster([OLD, LEADER])), "former primaries") == []
+    assert lines(plan_cluster(make_cluster([OLD, LEADER])), "stale primaries") == []
 
 
 def test_no_pod_loses_the_label_while_the_leader_itself_is_silent() -> None:
     cluster = silent(silent(make_cluster([OLD, LEADER]), "acid-demo-0"), "acid-demo-1")
-    assert lines(plan_cluster(cluster), "former primaries") == []
+    assert lines(plan_cluster(cluster), "stale primaries") == []
 
 
 def test_the_condition_names_both() -> None:
     cluster = silent(make_cluster([OLD, LEADER]), "acid-demo-0")
-    facts = StatusFacts(cluster.observed, plan_cluster(cluster), 2, former={"PostgresClusterStatus": "Running"})
+    facts = StatusFacts(cluster.observed, plan_cluster(cluster), 2, previous={"PostgresClusterStatus": "Running"})
     degraded = next(one for one in derive_status(facts, "now")["conditions"] if one["type"] == "Degraded")
     assert degraded["message"] == "acid-demo-0 and acid-demo-1 each claim to be the primary"

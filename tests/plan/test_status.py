@@ -36,8 +36,8 @@ THEN, NOW = "2026-03-02T11:00:00Z", "2026-03-02T12:00:00Z"
 CHANGE = {"spec": {"resources": {"requests": {"cpu": "1"}}}, "was": {}}
 
 
-def account(members: Sequence[One], former: Any = "Running", **around: Any) -> StatusFacts:
-    """``former``: the stored summary, or the whole status. ``failures``, ``catalogs``: as in a pass.
+def account(members: Sequence[One], previous: Any = "Running", **around: Any) -> StatusFacts:
+    """``previous``: the stored summary, or the whole status. ``failures``, ``catalogs``: as in a pass.
 
     ``generation``: of the manifest; the status was written at 1.
     """
@@ -46,8 +46,8 @@ def account(members: Sequence[One], former: Any = "Running", **around: Any) -> S
     seen = make_cluster(members, metadata={"generation": generation}, **around)
     if catalogs is not None:
         seen = replace(seen, observed=replace(seen.observed, catalogs=catalogs))
-    before = {"PostgresClusterStatus": former, "observedGeneration": 1} if isinstance(former, str) else former
-    return StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), failures, former=before)
+    before = {"PostgresClusterStatus": previous, "observedGeneration": 1} if isinstance(previous, str) else previous
+    return StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), failures, previous=before)
 
 
 def word(*members: One, **facts: Any) -> str:
@@ -80,13 +80,13 @@ def test_all_is_well() -> None:
 
 
 def test_creation() -> None:
-    nothing: dict[str, Any] = {"former": "", "without": "everything", "spec": {"numberOfInstances": 2}}
+    nothing: dict[str, Any] = {"previous": "", "without": "everything", "spec": {"numberOfInstances": 2}}
     assert word(**nothing) == "Creating"
     found = conditions(**nothing)
     assert found["Ready"] == "False NoPrimary: no member accepts writes"
     assert found["Progressing"].startswith("True Creating: create ServiceAccount/postgres-pod; ")
     assert found["Degraded"] == "False AsWanted"
-    coming: dict[str, Any] = {"former": "Creating", "spec": {"numberOfInstances": 2}}
+    coming: dict[str, Any] = {"previous": "Creating", "spec": {"numberOfInstances": 2}}
     assert word(STARTING, **coming) == "Creating"
     assert conditions(STARTING, **coming)["Progressing"] == "True Creating: waiting for acid-demo-0, 1 more"
     assert word(LEADER, STARTING, **coming) == "Creating"
@@ -95,23 +95,23 @@ def test_creation() -> None:
 
 def test_creation_is_complete_with_its_roles_and_databases() -> None:
     reading = {"catalogs": Unknown("the leader is not up")}
-    assert word(LEADER, former="Creating", **reading) == "Creating"
-    assert conditions(LEADER, former="Creating", **reading)["Ready"] == (
+    assert word(LEADER, previous="Creating", **reading) == "Creating"
+    assert conditions(LEADER, previous="Creating", **reading)["Ready"] == (
         "False DatabasesPending: roles and databases have not been created yet"
     )
     missing = Catalogs(server_version=180000)
-    assert word(LEADER, former="Creating", catalogs=missing) == "Creating"
+    assert word(LEADER, previous="Creating", catalogs=missing) == "Creating"
 
 
 def test_a_cluster_that_was_ready_stays_so_while_its_database_is_not_asked() -> None:
-    former = derive_status(account([LEADER]), THEN)
-    found = conditions(LEADER, former=former, catalogs=Unknown("no login"))
+    previous = derive_status(account([LEADER]), THEN)
+    found = conditions(LEADER, previous=previous, catalogs=Unknown("no login"))
     assert found["Ready"] == WELL["Ready"]
 
 
 def test_a_broken_image_on_the_way_is_said_at_once() -> None:
     """Also while Patroni is unreachable, because no pod runs."""
-    found = conditions(CRASHING, former="Creating", spec={"numberOfInstances": 1})
+    found = conditions(CRASHING, previous="Creating", spec={"numberOfInstances": 1})
     assert found["Degraded"] == (
         "True MembersUnhealthy: acid-demo-0 is not healthy (container postgres: CrashLoopBackOff: back-off)"
     )
@@ -120,10 +120,10 @@ def test_a_broken_image_on_the_way_is_said_at_once() -> None:
 def test_update_until_its_last_member_is_well() -> None:
     """Updating from the first step of a change to the last member that comes back."""
     assert word(LEADER, REPLICA, generation=2, **CHANGE) == "Updating"
-    assert word(LEADER, REPLICA.but(template=FORMER), former="Updating") == "Updating"
-    assert word(LEADER, STARTING, former="Updating") == "Updating"
-    assert conditions(LEADER, STARTING, former="Updating")["Progressing"] == "True Updating: waiting for acid-demo-1"
-    assert word(LEADER, REPLICA, former="Updating") == "Running"
+    assert word(LEADER, REPLICA.but(template=FORMER), previous="Updating") == "Updating"
+    assert word(LEADER, STARTING, previous="Updating") == "Updating"
+    assert conditions(LEADER, STARTING, previous="Updating")["Progressing"] == "True Updating: waiting for acid-demo-1"
+    assert word(LEADER, REPLICA, previous="Updating") == "Running"
 
 
 def test_a_member_that_falls_ill_is_no_update() -> None:
@@ -143,7 +143,7 @@ def test_a_change_of_the_configuration_is_no_update_of_the_manifest() -> None:
 
 
 @pytest.mark.parametrize(
-    ("former", "generation", "expected"),
+    ("previous", "generation", "expected"),
     [
         ("", 1, "CreateFailed"),
         ("Creating", 1, "CreateFailed"),
@@ -155,20 +155,20 @@ def test_a_change_of_the_configuration_is_no_update_of_the_manifest() -> None:
         ("SyncFailed", 1, "SyncFailed"),
     ],
 )
-def test_failures(former: str, generation: int, expected: str) -> None:
-    failed = {"failures": ["apply Service/acid-demo: refused"], "former": former, "generation": generation}
+def test_failures(previous: str, generation: int, expected: str) -> None:
+    failed = {"failures": ["apply Service/acid-demo: refused"], "previous": previous, "generation": generation}
     assert word(LEADER, **failed) == expected
     found = conditions(LEADER, **failed)
     assert found["Degraded"] == "True StepFailed: apply Service/acid-demo: refused"
     assert found["Ready"] == WELL["Ready"]  # a failing step takes no primary away
-    assert word(LEADER, former=expected) == "Running"  # and the next pass without it is well
+    assert word(LEADER, previous=expected) == "Running"  # and the next pass without it is well
 
 
-def broken(former: str = "Running") -> StatusFacts:
+def broken(previous: str = "Running") -> StatusFacts:
     seen = observed([LEADER, REPLICA])
     fault = ManifestError("postgresql pg-demo/acid-demo", [Fault("spec.volume.size", "is no quantity", value="5Gb")])
-    before = {"PostgresClusterStatus": former, "observedGeneration": 0}
-    return StatusFacts(replace(seen, manifest=fault), Plan(seen.key), None, former=before)
+    before = {"PostgresClusterStatus": previous, "observedGeneration": 0}
+    return StatusFacts(replace(seen, manifest=fault), Plan(seen.key), None, previous=before)
 
 
 def test_a_manifest_that_cannot_be_used_claims_nothing_about_its_members() -> None:
@@ -228,17 +228,17 @@ def test_the_reason_why_postgresql_does_not_start_is_in_both_conditions() -> Non
     )
     # A member that runs may lead, so the way to a failover is named as long as there is one.
     assert "pgherd failover acid-demo --to MEMBER" in conditions(down, REPLICA)["Ready"]
-    assert conditions(down, former="Creating")["Degraded"].startswith("True MembersUnhealthy: ")
+    assert conditions(down, previous="Creating")["Degraded"].startswith("True MembersUnhealthy: ")
 
 
 def test_a_container_that_ends_again_and_again_says_why() -> None:
     ended = f"PostgreSQL does not start: {NO_LIBRARY}"
     crashing = CRASHING.but(ended=ended)
     told_of_both = "container postgres: CrashLoopBackOff: " + ended
-    assert conditions(crashing, former="Creating")["Ready"].endswith(f"no member accepts writes; {told_of_both}")
+    assert conditions(crashing, previous="Creating")["Ready"].endswith(f"no member accepts writes; {told_of_both}")
     assert conditions(LEADER, crashing)["Degraded"].endswith(f"acid-demo-1 is not healthy ({told_of_both})")
     # Between two ends its container runs for some seconds.
-    assert ended in conditions(REPLICA.but(state="stopped", ended=ended), former="Creating")["Ready"]
+    assert ended in conditions(REPLICA.but(state="stopped", ended=ended), previous="Creating")["Ready"]
     assert ended not in conditions(LEADER.but(ended=ended))["Ready"]
 
 
@@ -278,7 +278,7 @@ def test_no_instances() -> None:
     found = conditions(spec={"numberOfInstances": 0})
     assert found["Ready"] == "False NoInstances: spec.numberOfInstances is 0"
     assert found["Degraded"] == "False AsWanted"
-    assert word(former="Creating", spec={"numberOfInstances": 0}) == "Running"
+    assert word(previous="Creating", spec={"numberOfInstances": 0}) == "Running"
 
 
 def test_standby_cluster() -> None:
@@ -296,10 +296,10 @@ def test_a_standby_cluster_takes_no_writes_while_patroni_is_silent() -> None:
 
 @pytest.mark.parametrize("catalogs", [Unknown("no login"), Catalogs(server_version=180000)])
 def test_a_cluster_that_was_complete_once_is_never_said_to_lack_its_databases(catalogs: Any) -> None:
-    """Also after a time without a primary, when the former condition was not Ready."""
-    former = derive_status(account([REPLICA, REPLICA]), THEN)
-    assert told(former)["Ready"].startswith("False NoPrimary")
-    assert conditions(LEADER, former=former, catalogs=catalogs)["Ready"] == WELL["Ready"]
+    """Also after a time without a primary, when the previous condition was not Ready."""
+    previous = derive_status(account([REPLICA, REPLICA]), THEN)
+    assert told(previous)["Ready"].startswith("False NoPrimary")
+    assert conditions(LEADER, previous=previous, catalogs=catalogs)["Ready"] == WELL["Ready"]
 
 
 def test_paused() -> None:
@@ -313,40 +313,49 @@ def test_what_is_held_back_for_good_keeps_no_cluster_from_running() -> None:
         "metadata": {"name": "pgdata-acid-demo-0"},
         "spec": {"resources": {"requests": {"storage": "9Gi"}}},
     }
-    assert word(LEADER, former="Creating", extra=[claim]) == "Running"
+    assert word(LEADER, previous="Creating", extra=[claim]) == "Running"
     assert conditions(LEADER, extra=[claim])["Progressing"].startswith("True Blocked: shrink ")
 
 
 def test_what_is_held_back_for_now_is_an_update() -> None:
     stuck = (LEADER.but(template=FORMER), REPLICA.but(tags={"nofailover": True}))
-    assert word(*stuck, former="Updating") == "Updating"
+    assert word(*stuck, previous="Updating") == "Updating"
     assert conditions(*stuck)["Progressing"].startswith("True Blocked: switch over from acid-demo-0 ")
 
 
 def test_times_move_only_with_the_status_of_a_condition() -> None:
     first = derive_status(account([LEADER, REPLICA]), THEN)
-    again = derive_status(account([LEADER, REPLICA], former=first), NOW)
+    again = derive_status(account([LEADER, REPLICA], previous=first), NOW)
     assert again == first
-    sick = derive_status(account([LEADER, CRASHING], former=first), NOW)
-    times = {one["type"]: one["lastTransitionTime"] for one in sick["conditions"]}
+    unhealthy = derive_status(account([LEADER, CRASHING], previous=first), NOW)
+    times = {one["type"]: one["lastTransitionTime"] for one in unhealthy["conditions"]}
     assert times == dict.fromkeys(WELL, THEN) | {"Degraded": NOW}
 
 
 def test_the_same_facts_give_the_same_status() -> None:
     """Whatever stood there before: one pass more never changes the word back and forth."""
     for members in ([LEADER, REPLICA], [LEADER, CRASHING], [STARTING], [REPLICA, REPLICA], []):
-        for former in ("", "Creating", "Running", "Updating", "UpdateFailed", "SyncFailed", "CreateFailed", "Invalid"):
+        for previous in (
+            "",
+            "Creating",
+            "Running",
+            "Updating",
+            "UpdateFailed",
+            "SyncFailed",
+            "CreateFailed",
+            "Invalid",
+        ):
             for around in ({}, {"patroni": "no answer"}, CHANGE):
-                first = derive_status(account(members, former=former, **around), THEN)
-                second = derive_status(account(members, former=first, **around), NOW)
-                third = derive_status(account(members, former=second, **around), NOW)
-                assert same(second, third), (members, former, around)
+                first = derive_status(account(members, previous=previous, **around), THEN)
+                second = derive_status(account(members, previous=first, **around), NOW)
+                third = derive_status(account(members, previous=second, **around), NOW)
+                assert same(second, third), (members, previous, around)
 
 
 def test_a_bare_word_and_foreign_fields_are_read() -> None:
-    former = {"PostgresClusterStatus": "Running", "stranger": "else"}
-    assert word(LEADER, former=former) == "Running"
-    assert not same(former, derive_status(account([LEADER], former=former), NOW))
+    previous = {"PostgresClusterStatus": "Running", "stranger": "else"}
+    assert word(LEADER, previous=previous) == "Running"
+    assert not same(previous, derive_status(account([LEADER], previous=previous), NOW))
 
 
 def test_generation() -> None:
@@ -396,7 +405,7 @@ def test_a_number_that_changes_by_itself_changes_no_status(
 ) -> None:
     before = derive_status(account(one, **around), THEN)
     assert told(before)["Progressing" if around else "Degraded"].startswith("True ")
-    assert same(before, derive_status(account(other, former=before, **around), NOW))
+    assert same(before, derive_status(account(other, previous=before, **around), NOW))
 
 
 def test_what_is_said_about_a_container_that_waits_to_be_started_again() -> None:
@@ -559,13 +568,13 @@ def test_the_reason_of_a_full_backup_that_was_due_as_an_increment() -> None:
 
 def test_while_patroni_is_silent_nothing_is_claimed_about_the_archive() -> None:
     before = derive_status(account([LEADER.but(tags={"archive": BACKUPS})]), THEN)
-    silent = archive_conditions(LEADER, former=before, patroni="no answer")
+    silent = archive_conditions(LEADER, previous=before, patroni="no answer")
     assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni is unreachable")
 
 
-def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], former: Any = "Running") -> dict[str, Any]:
+def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], previous: Any = "Running") -> dict[str, Any]:
     """The status with a job that proves backups."""
-    facts = account([LEADER.but(tags={"archive": {**BACKUPS, "backup": backup}})], former=former)
+    facts = account([LEADER.but(tags={"archive": {**BACKUPS, "backup": backup}})], previous=previous)
     job = decode(CronJob, json.dumps({"metadata": {"name": "acid-demo-backup-proof"}, "status": status}).encode())
     children = {**facts.observed.children, "CronJob": {job.metadata.name: job}}
     return derive_status(replace(facts, observed=replace(facts.observed, children=children)), NOW)
@@ -579,9 +588,9 @@ def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
     )
     # While the newer one waits for its turn, or is being restored, the older one counts.
     for_later = "2026-03-03T01:00:05Z"
-    assert told(proved(tried, backup=for_later, former=well))["BackupProved"] == told(well)["BackupProved"]
+    assert told(proved(tried, backup=for_later, previous=well))["BackupProved"] == told(well)["BackupProved"]
     running = {"active": [{"name": "acid-demo-backup-proof-1"}], "lastScheduleTime": "2026-03-03T05:00:00Z"}
-    assert told(proved(running, backup=for_later, former=well))["BackupProved"] == told(well)["BackupProved"]
+    assert told(proved(running, backup=for_later, previous=well))["BackupProved"] == told(well)["BackupProved"]
     assert "BackupProved" not in told(proved(running))
     assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
         "False NotProved: the newest base backup failed its restore test; see pgherd backups acid-demo"
@@ -591,10 +600,10 @@ def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
 def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
     """How far it is stands in the list of members: a condition that changes each second wakes everybody."""
     member = LEADER.but(role="replica", state="stopped", tags={"copying": "restoring base_1: 2 %"})
-    seen = conditions(member, former="Creating")
+    seen = conditions(member, previous="Creating")
     assert seen["Ready"] == "False NoPrimary: no member accepts writes yet: acid-demo-0 copies the data"
     assert seen["Progressing"] == "True Creating: acid-demo-0 copies the data"
-    assert word(member, former="Creating") == "Creating"
+    assert word(member, previous="Creating") == "Creating"
 
 
 def test_only_the_cron_job_of_dumps_says_whether_there_are_dumps() -> None:

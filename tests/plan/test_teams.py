@@ -88,7 +88,7 @@ def happens(world: World) -> list[str]:
 
 
 def held(world: World) -> list[str]:
-    return lines(plan_cluster(world.cluster), "former members")
+    return lines(plan_cluster(world.cluster), "departed users")
 
 
 def test_a_new_member_gets_a_role_without_a_password() -> None:

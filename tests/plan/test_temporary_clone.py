@@ -32,7 +32,7 @@ def end(*claims: dict[str, Any], until: str = OVER, more: Any = None, **options:
 
 
 def test_it_goes_when_its_time_is_over_and_only_as_it_was_seen() -> None:
-    assert lines(end(claim(made_for=UID), until=AHEAD), "end of a look") == []
+    assert lines(end(claim(made_for=UID), until=AHEAD), "clone expiry") == []
     (step,) = [
         step for step in end(claim(made_for=UID)).steps if isinstance(step, Delete) and step.kind == "postgresql"
     ]
@@ -51,14 +51,14 @@ def test_it_goes_when_its_time_is_over_and_only_as_it_was_seen() -> None:
 def test_a_cluster_that_was_not_made_for_it_stays(claims: list[dict[str, Any]]) -> None:
     made = end(*claims)
     assert not [step for step in made.steps if isinstance(step, Delete) and step.kind == "postgresql"]
-    assert "its volumes were not created for a temporary clone" in lines(made, "end of a look")[0]
+    assert "its volumes were not created for a temporary clone" in lines(made, "clone expiry")[0]
 
 
 @pytest.mark.parametrize("until", ["soon", "2020-01-01T00:00:00", ""])
 def test_an_invalid_time_deletes_nothing(until: str) -> None:
     made = end(claim(made_for=UID), until=until)
     assert not [step for step in made.steps if isinstance(step, Delete) and step.kind == "postgresql"]
-    assert "must be a time with a time zone" in lines(made, "end of a look")[0]
+    assert "must be a time with a time zone" in lines(made, "clone expiry")[0]
 
 
 def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:

@@ -19,7 +19,7 @@ SPEC, WAS = ({"postgresql": {"version": version}} for version in ("18", "17"))
 ANY = operation("Reload", status={"phase": "Succeeded", "completionTime": "2026-03-01T00:00:00Z"})
 """With any object of the kind the cluster knows that it is installed."""
 ASKED = f"create PostgresOperation/{NAME} (spec.postgresql.version is 18, and 17 runs)"
-LOOKING = "running preflight checks"
+CHECKING = "running preflight checks"
 START = f"upgrade {ZERO} to PostgreSQL 18, once every check has passed (requested by PostgresOperation {NAME})"
 
 
@@ -84,7 +84,7 @@ def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
 
 
 def test_it_begins_when_all_follow_and_the_window_is_open() -> None:
-    assert steps([LEADER, REPLICA]) == [write("Running", LOOKING), START]
+    assert steps([LEADER, REPLICA]) == [write("Running", CHECKING), START]
     lagging = REPLICA.but(lag=17 * 1024 * 1024)
     assert steps([LEADER, lagging]) == [write("Pending", f"not caught up with the primary: {ONE}")]
     (waits,) = steps([LEADER, REPLICA], spec={**SPEC, "maintenanceWindows": ["13:00-14:00"]})
@@ -116,9 +116,9 @@ def operation_lines(target: str) -> list[str]:
 def test_a_member_that_does_not_know_of_it_is_asked_again() -> None:
     former = says(LEADER, "failed", "of an earlier one", "acid-demo-upgrade-18-0")
     late = begun("check", since="11:59:20")
-    assert steps([former, REPLICA], late) == [write("Running", LOOKING), START]
+    assert steps([former, REPLICA], late) == [write("Running", CHECKING), START]
     assert START not in steps([former, REPLICA], begun("check"))
-    assert START not in steps([says(LEADER, "check", LOOKING), REPLICA], late)
+    assert START not in steps([says(LEADER, "check", CHECKING), REPLICA], late)
 
 
 def test_a_refusal_ends_it_and_is_remembered_by_the_cluster() -> None:
@@ -210,14 +210,14 @@ def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None
     """As with the Zalando operator, the manifest is enough."""
     first, kept = f"{NAME}-first", keeps(REPLICA, "16")
     check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (requested by PostgresOperation {NAME})"
-    assert steps([LEADER, kept]) == [write("Running", LOOKING), check]
+    assert steps([LEADER, kept]) == [write("Running", CHECKING), check]
     status = begun("check before the former data go")
-    assert steps([says(LEADER, "check", LOOKING, first), kept], status) == [write("Running", LOOKING)]
+    assert steps([says(LEADER, "check", CHECKING, first), kept], status) == [write("Running", CHECKING)]
     refused = steps([says(LEADER, "failed", "a slot", first), kept], status)
     assert refused[-1] == write("Failed", "a slot")
     removed = steps([says(LEADER, "done", "nothing", first), kept], status)
     assert removed[1:] == [f"remove the data of PostgreSQL 16 that {ONE} kept (requested by PostgresOperation {NAME})"]
-    assert steps([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", LOOKING), START]
+    assert steps([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", CHECKING), START]
 
 
 def test_the_data_from_before_an_upgrade_go_after_a_week() -> None:
@@ -236,10 +236,8 @@ def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
     status = begun("check", "upgrade the primary", since="11:40:00")
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
     assert steps([lost, REPLICA], status, paused=True)[0].startswith("patch dynamic configuration (pause)")
-    somebody_ended_it = steps([lost, LEADER], status)
-    assert somebody_ended_it[-1] == write(
-        "Failed", "the member that was being upgraded is gone; another one takes over"
-    )
+    resumed = steps([lost, LEADER], status)
+    assert resumed[-1] == write("Failed", "the member that was being upgraded is gone; another one takes over")
 
 
 def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
@@ -340,7 +338,7 @@ def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_w
         write("Pending", "waits until spec.postgresql.version is 18"),
     ]
     assert logical([LEADER, REPLICA], **window) == [
-        write("Running", LOOKING),
+        write("Running", CHECKING),
         f"replicate to PostgreSQL 18 in {ZERO}, once every check has passed {why}",
     ]
     ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")

@@ -108,7 +108,7 @@ def test_all_else_goes_on_while_an_upgrade_waits() -> None:
 def test_a_cluster_whose_upgrade_waits_runs() -> None:
     seen = make_cluster([LEADER, REPLICA], spec=of("18"), was=of("17"))
     former: dict[str, Any] = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
-    facts = StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), former=former)
+    facts = StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), previous=former)
     status = derive_status(facts, "now")
     assert status["PostgresClusterStatus"] == ClusterStatus.RUNNING
     (progressing,) = [one for one in status["conditions"] if one["type"] == "Progressing"]

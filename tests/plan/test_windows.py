@@ -55,8 +55,8 @@ def test_what_the_option_names_waits_for_a_window_until_a_person_says_now(concer
 
 
 def test_an_unhealthy_pod_is_repaired_outside_of_windows() -> None:
-    sick = REPLICA.but(template=FORMER, state="stopped")
-    made = plan_cluster(make_cluster([LEADER, sick], spec=SUNDAY, options=EVERYTHING))
+    unhealthy = REPLICA.but(template=FORMER, state="stopped")
+    made = plan_cluster(make_cluster([LEADER, unhealthy], spec=SUNDAY, options=EVERYTHING))
     assert lines(made, "rolling update")[0].startswith("recreate Pod/acid-demo-1")
 
 
@@ -74,7 +74,7 @@ def alone(*, staying: bool = True, **around: Any) -> list[str]:
     observed = replace(
         cluster.observed, instances=(replace(leader, node="a"),), leaving={"a": "cordoned"}, staying=staying
     )
-    return lines(plan_cluster(replace(cluster, observed=observed)), "leaving a node", "rolling update")
+    return lines(plan_cluster(replace(cluster, observed=observed)), "node drain", "rolling update")
 
 
 MOVED = ["recreate Pod/acid-demo-0 (it is the only member, and its node a is cordoned)"]
@@ -85,8 +85,8 @@ def test_a_single_member_is_moved_in_its_window_or_when_a_person_says_so() -> No
     assert alone(spec=OPEN)[:1] == MOVED
     assert alone(metadata=now_until("2026-03-02T13:00:00Z"))[:1] == MOVED
     assert alone(spec=SUNDAY) == [f"move acid-demo-0 to another node (node a is cordoned) {HELD}"]
-    cure = "add a replica, or accept a short outage: pgherd now acid-demo"
-    assert alone() == [f"{STAYS}it is the only member; {cure}"]
+    fix = "add a replica, or accept a short outage: pgherd now acid-demo"
+    assert alone() == [f"{STAYS}it is the only member; {fix}"]
 
 
 def test_a_single_member_stays_where_no_other_node_would_take_it() -> None:

@@ -46,7 +46,7 @@ from pgherd.plan.planner import plan_cluster
 
 NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 KEY = Key("pg-demo", "acid-demo")
-MEMBERS = ("leaving a node", "configuration", "restarts", "rolling update")
+MEMBERS = ("node drain", "configuration", "restarts", "rolling update")
 """The concerns that do something to running members."""
 FORMER = "00000000000000000000000000000000"
 """Digest of a template that is outdated."""
@@ -181,7 +181,7 @@ def observe(members: Sequence[One], world: World) -> Observed:
     body = msgspec.json.encode(resource)
     seen = decoding.decode(PostgresqlResource, body)
     bare = Observed(KEY, seen, parse_postgresql(resource))
-    former = _former(members, world)
+    former = _update_previous(members, world)
     children = _children(former, members, world)
     patroni = _cluster(members, world, former)
     found = Observed(KEY, seen, parse_postgresql(resource), children, patroni=patroni)
@@ -242,7 +242,7 @@ def _resource(members: Sequence[One], world: World) -> dict[str, Any]:
     return {**made, "metadata": metadata} | ({} if world.status is None else {"status": world.status})
 
 
-def _former(members: Sequence[One], world: World) -> Context:
+def _update_previous(members: Sequence[One], world: World) -> Context:
     """The context of the last apply."""
     spec = world.spec if world.was is None else world.was
     made = resource_manifest(**{"numberOfInstances": _present(members), **spec})

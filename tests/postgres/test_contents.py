@@ -104,7 +104,7 @@ async def test_what_the_reference_installed_is_replaced_in_place(inside: Connect
     )
     await inside.execute("CREATE VIEW public.uses_it AS SELECT * FROM pooler.user_lookup('x')")
     (step,) = await settle(inside)
-    assert not step.anew
+    assert not step.drop_first
     assert (await look_up(server, WANTED.role, "front", "owner") or ())[0] == "owner"
 
 
@@ -142,7 +142,7 @@ async def test_trap_of_the_databases_owner_is_removed(inside: Connection, server
     )
     await inside.execute("RESET ROLE")
     (step,) = await settle(inside)
-    assert step.anew
+    assert step.drop_first
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         await look_up(server, "owner", "secret", "postgres")
 

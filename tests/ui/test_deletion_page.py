@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from pgherd.facts.key import Key
-from pgherd.plan.deletion.preview import DeletionOutlook
+from pgherd.plan.deletion.preview import DeletionPreview
 from pgherd.ui.clock import Clock
 from pgherd.ui.rendering import TEMPLATES, breakable
 
@@ -15,7 +15,7 @@ from pgherd.ui.rendering import TEMPLATES, breakable
 @pytest.mark.parametrize("archived", [True, False])
 def test_the_archive_is_listed_or_said_to_be_missing(archived: bool) -> None:
     stays = {"archive": "any point in time since 2026-03-01T10:00:00Z can be restored"} if archived else {}
-    outlook = DeletionOutlook(("PersistentVolumeClaim/pgdata-acid-shop-0",), stays, restorable=archived)
+    outlook = DeletionPreview(("PersistentVolumeClaim/pgdata-acid-shop-0",), stays, restorable=archived)
     shown = TEMPLATES.get_template("deletion.html").render(
         key=Key("default", "acid-shop"),
         outlook=outlook,

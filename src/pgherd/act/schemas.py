@@ -26,7 +26,7 @@ async def run_schema_step(conn: Connection, step: ContentStep) -> None:
         case CreateSchema():
             await _create_schema(conn, step)
         case AlterSchemaOwner():
-            await execute_together(conn, statements.alter_schema_owner(step.schema, step.owner, step.former))
+            await execute_together(conn, statements.alter_schema_owner(step.schema, step.owner, step.previous))
         case GrantOnSchema():
             grants = (statements.grant_on_schema(step.schema, role, (word,)) for role, word in step.granted)
             await execute_together(conn, grants)

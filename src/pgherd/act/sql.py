@@ -127,7 +127,9 @@ async def _run(conn: Connection, step: SqlStep) -> None:
             await _execute(conn, statements.alter_database_owner(step.database, step.owner))
         case InstallLookup():
             closed = statements.close_schema(step.schema, step.intruders)
-            await execute_together(conn, [*closed, *statements.install_lookup(step.schema, step.role, anew=step.anew)])
+            await execute_together(
+                conn, [*closed, *statements.install_lookup(step.schema, step.role, anew=step.drop_first)]
+            )
         case CreatePublication():
             await _create_publication(conn, step)
         case AlterPublication():

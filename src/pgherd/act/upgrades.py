@@ -117,7 +117,7 @@ async def _start(kube: Kube, step: StartUpgrade) -> None:
         arguments += ["--logical", "--wait"]
     elif not step.only_check:
         # Pods of earlier releases know the option, and do not wait.
-        arguments += ["--wait", *([] if step.way_back else ["--no-way-back"])]
+        arguments += ["--wait", *([] if step.rollback else ["--no-way-back"])]
     if step.moment:
         arguments += ["--past", shlex.quote(step.moment), *(["--no-server"] if step.no_server else [])]
     script = START.format(

@@ -17,7 +17,7 @@ from pgherd.inspection.overview import find
 from pgherd.inspection.session import Session
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.plan.deletion.preview import DeletionOutlook, deletion_outlook
+from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview
 
 GONE_WITHIN = 600.0
 
@@ -73,12 +73,12 @@ async def _question(session: Session, name: str) -> str:
     return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
 
 
-async def _outlook(session: Session, name: str) -> DeletionOutlook:
+async def _outlook(session: Session, name: str) -> DeletionPreview:
     ahead = await look_ahead(session, name, "")
-    return deletion_outlook(ahead.planned.observed, ahead.config, datetime.now(UTC))
+    return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 
-def _foretell(outlook: DeletionOutlook) -> None:
+def _foretell(outlook: DeletionPreview) -> None:
     """Print it; nothing is deleted."""
     if outlook.blocked is not None:
         output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")

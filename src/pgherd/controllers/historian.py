@@ -145,7 +145,7 @@ class Historian:
         reasons = causes.causes_of(record, resource, planned.plan, news)
         begun = recording.begin(causes.handled(record, resource, news.settings), planned.plan, reasons, moment)
         if begun.number > record.number and {cause.origin for cause in reasons} & WISHES:
-            return recording.foretell(begun, _foretold(planned.observed, config, moment.now))
+            return recording.add_forecast(begun, _foretold(planned.observed, config, moment.now))
         return begun
 
     def _settings_of(self, config: OperatorConfiguration) -> Mapping[str, Any]:

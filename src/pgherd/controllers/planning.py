@@ -200,7 +200,7 @@ def _superuser(observed: Observed, config: OperatorConfiguration) -> Credential 
         return None
     secrets = role_secrets(Context(postgresql=observed.manifest, config=config))
     secret = next(secret for secret in secrets if secret.role == config.users.super_username)
-    former = credentials.former_secrets(observed, secrets)
+    former = credentials.previous_secrets(observed, secrets)
     found = credentials.credential(observed, secret, config, lambda: Secret(""), former)
     return found if isinstance(found, Credential) and found.password else None
 

@@ -23,7 +23,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
-from pgherd.plan.rollout_slots import needs_turn
+from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.steps import Wait
 
 
@@ -55,7 +55,7 @@ class Rollout:
         if observed.others_first:
             self._waiting[observed.key] = None
             return True
-        needed = bool(limit) and not _goes_at_once(resource) and needs_turn(planned.plan)
+        needed = bool(limit) and not _goes_at_once(resource) and needs_rollout_slot(planned.plan)
         if needed and self._turns().before(observed.key, limit):
             return False
         if observed.key in self._waiting:

@@ -52,8 +52,8 @@ def _without_database(catalogs: Catalogs, name: str) -> Catalogs:
 
 
 def _with_privileges(catalogs: Catalogs, step: PrivilegeStep) -> Catalogs:
-    former = catalogs.contents.get(step.database)
-    contents = former if isinstance(former, Contents) else Contents()
+    previous = catalogs.contents.get(step.database)
+    contents = previous if isinstance(previous, Contents) else Contents()
     grants = dict(contents.grants)
     for privilege in step.privileges:
         grant = Grant(step.database, step.role, step.schema, step.name, privilege, step.kind)

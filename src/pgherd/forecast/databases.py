@@ -77,14 +77,14 @@ def run(world: World, step: SqlStep) -> None:
         databases = {**catalogs.databases, step.database: DatabaseFacts(step.database, step.owner)}
         contents = dict(catalogs.contents)
         if step.database not in catalogs.databases:
-            wanted = wanted_contents(world.context)
-            if wanted.asks_for(step.database):
-                contents[step.database] = _empty(wanted, step.database)
+            desired = wanted_contents(world.context)
+            if desired.asks_for(step.database):
+                contents[step.database] = _empty(desired, step.database)
         changed = replace(catalogs, databases=databases, contents=contents)
     elif isinstance(step, ContentStep):
         contents = dict(catalogs.contents)
-        former = contents.get(step.database)
-        contents[step.database] = _inside(former if isinstance(former, Contents) else Contents(), step)
+        previous = contents.get(step.database)
+        contents[step.database] = _inside(previous if isinstance(previous, Contents) else Contents(), step)
         changed = replace(catalogs, contents=contents)
     else:
         raise NotImplementedError(type(step).__name__)
@@ -147,11 +147,11 @@ def verifier(method: str) -> Verifier:
     return Verifier(f"md5{'0' * 32}" if method == MD5 else f"SCRAM-SHA-256$4096:AA==${'A' * 43}=:{'A' * 43}=")
 
 
-def _empty(wanted: WantedContents, database: str) -> Contents:
+def _empty(desired: WantedContents, database: str) -> Contents:
     return Contents(
-        lookup=LookupFacts() if wanted.lookup is not None else None,
-        schemas=NEW_DATABASE if database in wanted.schemas else None,
-        grants={grant: GrantFacts(objects=1, held=0) for grant in wanted.grants.get(database, ())},
+        lookup=LookupFacts() if desired.lookup is not None else None,
+        schemas=NEW_DATABASE if database in desired.schemas else None,
+        grants={grant: GrantFacts(objects=1, held=0) for grant in desired.grants.get(database, ())},
     )
 
 

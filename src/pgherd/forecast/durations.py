@@ -45,7 +45,7 @@ PAUSES: Seconds = MappingProxyType(
 """Default write pauses. The pause of an in-place upgrade grows with the number of tables."""
 CHECK = "CheckUpgrade"
 """A :class:`StartUpgrade` that only checks."""
-MOMENT = 0.2
+ONE_REQUEST = 0.2
 """Seconds for any other step, which is a single request or statement."""
 START_OF_A_POD = RecreatePod.__name__
 
@@ -63,7 +63,7 @@ class Durations:
 
     def of_kind(self, kind: str) -> float:
         """Return the duration of a kind of step, in seconds."""
-        return self.whole.get(kind, DEFAULTS.get(kind, MOMENT))
+        return self.whole.get(kind, DEFAULTS.get(kind, ONE_REQUEST))
 
     def pause_of(self, step: Step) -> float:
         """Return the seconds for which the step pauses writes."""

@@ -163,9 +163,11 @@ def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBe
     if isinstance(step, StartUpgrade):
         phase = "done" if step.only_check else "ready" if step.logical or step.no_server else "stop"
         if step.no_server and not step.only_check:
-            former = msgspec.json.encode({"version": step.target, "identifier": step.operation}).decode()
+            previous = msgspec.json.encode({"version": step.target, "identifier": step.operation}).decode()
             world.change_instances(
-                lambda instance: _annotated(instance, FORMER_DATA, former) if instance.name == step.member else instance
+                lambda instance: (
+                    _annotated(instance, FORMER_DATA, previous) if instance.name == step.member else instance
+                )
             )
     else:
         phase = "done"
@@ -211,8 +213,8 @@ def _apply(world: World, manifest: Manifest) -> None:
         names = world.observed.surroundings.get(kind, frozenset()) | {metadata["name"]}
         world.observed = replace(world.observed, surroundings={**world.observed.surroundings, kind: names})
         return
-    former = world.observed.child(kind, metadata["name"], metadata.get("namespace", ""))
-    world.put(kind, applied(manifest, former, world.uid()))
+    previous = world.observed.child(kind, metadata["name"], metadata.get("namespace", ""))
+    world.put(kind, applied(manifest, previous, world.uid()))
 
 
 def _delete(world: World, step: Delete) -> None:
@@ -285,18 +287,18 @@ def _configure(world: World, patch: Manifest) -> None:
     patroni = world.observed.patroni
     if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown):
         return
-    former = (patroni.dynamic.get("postgresql") or {}).get("parameters") or {}
+    previous = (patroni.dynamic.get("postgresql") or {}).get("parameters") or {}
     parameters = (patch.get("postgresql") or {}).get("parameters") or {}
     pending = tuple(
-        PendingChange(name, _printed(name, former.get(name)), _printed(name, value))
+        PendingChange(name, _printed(name, previous.get(name)), _printed(name, value))
         for name, value in parameters.items()
         if name in RESTART_PARAMETERS
     )
     changed = replace(patroni, dynamic=merged(patroni.dynamic, patch), paused=bool(patch.get("pause", patroni.paused)))
     world.observed = replace(world.observed, patroni=changed)
     if pending:
-        unheard = {instance.name: world.unheard.get(instance.name, ()) for instance in world.observed.instances}
-        world.unheard = {name: (*changes, *pending) for name, changes in unheard.items()}
+        unreported = {instance.name: world.unreported.get(instance.name, ()) for instance in world.observed.instances}
+        world.unreported = {name: (*changes, *pending) for name, changes in unreported.items()}
 
 
 def _printed(name: str, value: Any) -> str:

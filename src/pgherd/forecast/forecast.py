@@ -109,7 +109,7 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
     """Plan and simulate until nothing is left to do. Leaves ``world`` in its final state."""
     steps: list[ForecastStep] = []
     unforeseen = list(_unknown(world.observed))
-    waiting = _Waiting(_not_well(world.observed))
+    waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)
     plan = Plan(world.observed.key)
     for number in range(1, PASSES + 1):
@@ -147,7 +147,7 @@ class _Waiting:
     the clock was advanced to.
     """
 
-    sick: dict[str, str]
+    unhealthy: dict[str, str]
     reasons: dict[str, dict[str, None]] = field(default_factory=dict)
     begins: datetime | None = None
     blocked: tuple[Blocked, ...] = ()
@@ -167,9 +167,9 @@ class _Waiting:
         self.rested = self.in_vain = False
         reasons = self.reasons.pop(item.concern, {})
         if item.step.impact in COSTS_A_COPY:
-            self.sick.pop(item.step.subject.removeprefix("Pod/"), None)
-            reasons |= dict.fromkeys(self.sick.values())
-            self.sick.clear()
+            self.unhealthy.pop(item.step.subject.removeprefix("Pod/"), None)
+            reasons |= dict.fromkeys(self.unhealthy.values())
+            self.unhealthy.clear()
         return replace(item, waits_for=tuple(reasons), begins=self.begins)
 
     def let_time_pass(self, world: World, plan: Plan) -> bool:
@@ -178,12 +178,12 @@ class _Waiting:
             world.now += PASS
             self.rested = True
             return True
-        moments = [blocked.seconds for blocked in plan.blocked if blocked.seconds is not None]
+        times = [blocked.seconds for blocked in plan.blocked if blocked.seconds is not None]
         if not self.in_vain:
             self.blocked = plan.blocked
-        if self.in_vain or not moments:
+        if self.in_vain or not times:
             return False
-        world.now += timedelta(seconds=min(moments))
+        world.now += timedelta(seconds=min(times))
         self.begins, self.in_vain = world.now, True
         return True
 
@@ -207,7 +207,7 @@ def _begun(observed: Observed, now: datetime) -> Observed:
     return replace(observed, resource=msgspec.structs.replace(resource, status=changed))
 
 
-def _not_well(observed: Observed) -> dict[str, str]:
+def _unhealthy(observed: Observed) -> dict[str, str]:
     """Describe unhealthy and lagging members. The wording matches the planner's, so duplicates collapse."""
     leader, patroni = observed.leader, observed.patroni
     if isinstance(patroni, Unknown) or leader is None or leader.member is None:

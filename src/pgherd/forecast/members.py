@@ -66,14 +66,14 @@ def members_follow(world: World) -> None:
         )
 
 
-def configuration_is_heard(world: World) -> None:
+def members_load_configuration(world: World) -> None:
     """Make each Patroni report the restart that a configuration change requires."""
-    if unheard := world.unheard:
-        world.unheard = {}
+    if unreported := world.unreported:
+        world.unreported = {}
         world.change_instances(
             lambda instance: (
-                with_pending(instance, _joined(pending_of(instance), unheard[instance.name]))
-                if instance.name in unheard and instance.member is not None
+                with_pending(instance, _joined(pending_of(instance), unreported[instance.name]))
+                if instance.name in unreported and instance.member is not None
                 else instance
             )
         )
@@ -87,7 +87,7 @@ def started(world: World, instance: Instance) -> Instance:
     """
     smaller = () if instance.is_leader else written_larger(world)
     member = instance.member or Member(instance.name, MemberRole.REPLICA, "starting", 0, Unknown("it starts"))
-    world.unheard = {name: changes for name, changes in world.unheard.items() if name != instance.name}
+    world.unreported = {name: changes for name, changes in world.unreported.items() if name != instance.name}
     status = MemberStatus(
         name=instance.name,
         state="starting",
@@ -105,12 +105,12 @@ def written_larger(world: World) -> tuple[PendingChange, ...]:
     leader = world.observed.leader
     if leader is None:
         return world.left_larger
-    return decreases(_joined(pending_of(leader), world.unheard.get(leader.name, ())))
+    return decreases(_joined(pending_of(leader), world.unreported.get(leader.name, ())))
 
 
 def lead(world: World, name: str) -> None:
     """Promote the member on a new timeline. The previous leader restarts as its replica."""
-    patroni, former = world.observed.patroni, world.observed.leader
+    patroni, previous = world.observed.patroni, world.observed.leader
     timeline = max((_timeline(instance) for instance in world.observed.instances), default=0) + 1
     if not isinstance(patroni, PatroniCluster):
         return
@@ -123,7 +123,7 @@ def lead(world: World, name: str) -> None:
         if instance.name == name:
             member = replace(instance.member, role=role, state="running", timeline=timeline, lag=0)
             return replace(instance, member=member)
-        if former is None or instance.name != former.name:
+        if previous is None or instance.name != previous.name:
             return instance
         demoted = replace(instance, member=replace(instance.member, role=MemberRole.REPLICA, state="stopped"))
         return started(world, demoted) if _runs(instance) else demoted
@@ -150,9 +150,9 @@ def _joined(present: tuple[PendingChange, ...], changes: tuple[PendingChange, ..
     """Merge pending changes. A parameter that is set back to its running value is no longer pending."""
     pending = {change.parameter: change for change in present}
     for change in changes:
-        former = pending.pop(change.parameter, change)
-        if former.old != change.new:
-            pending[change.parameter] = replace(change, old=former.old)
+        previous = pending.pop(change.parameter, change)
+        if previous.old != change.new:
+            pending[change.parameter] = replace(change, old=previous.old)
     return tuple(pending.values())
 
 
@@ -192,8 +192,8 @@ def _synchronous(patroni: PatroniCluster, leader: Instance) -> list[str]:
 def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> Instance:
     """Return the instance, running in the given role."""
     leads = role in (MemberRole.LEADER, MemberRole.STANDBY_LEADER)
-    former = instance.member or Member(instance.name, role, "", timeline, 0)
-    member = replace(former, role=role, state="running" if leads else "streaming", timeline=timeline, lag=0)
+    previous = instance.member or Member(instance.name, role, "", timeline, 0)
+    member = replace(previous, role=role, state="running" if leads else "streaming", timeline=timeline, lag=0)
     status = MemberStatus(
         name=instance.name,
         state="running",

@@ -35,13 +35,13 @@ VIEWS: dict[str, type[View]] = {
 """View type of each kind that steps write, as the caches decode it."""
 
 
-def applied(manifest: Manifest, former: View | None, uid: str) -> View:
+def applied(manifest: Manifest, previous: View | None, uid: str) -> View:
     """Return the object after a server-side apply. For a new object, ``previous`` is None and ``uid`` is used."""
     stamped = decoding.plain(fingerprint.stamped(manifest))
     manager = {"manager": fingerprint.MANAGER, "operation": "Apply", "fieldsV1": fingerprint.field_set(stamped)}
-    view = _view(stamped, former, uid, manager)
-    if isinstance(view, SecretObject) and isinstance(former, SecretObject) and not view.data:
-        return msgspec.structs.replace(view, data=former.data, type=former.type)
+    view = _view(stamped, previous, uid, manager)
+    if isinstance(view, SecretObject) and isinstance(previous, SecretObject) and not view.data:
+        return msgspec.structs.replace(view, data=previous.data, type=previous.type)
     return view
 
 
@@ -66,8 +66,8 @@ def pod(template: Manifest, name: str, namespace: str, uid: str) -> View:
     return _decode({"kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}, "status": status})
 
 
-def _view(manifest: Manifest, former: View | None, uid: str, manager: Manifest) -> View:
-    known = former.metadata if former is not None else None
+def _view(manifest: Manifest, previous: View | None, uid: str, manager: Manifest) -> View:
+    known = previous.metadata if previous is not None else None
     generation = known.generation + 1 if known else 1
     identity = {
         "uid": known.uid if known else uid,
@@ -76,8 +76,8 @@ def _view(manifest: Manifest, former: View | None, uid: str, manager: Manifest) 
         "managedFields": [manager],
     }
     view = _decode({**manifest, "metadata": {**manifest["metadata"], **identity}})
-    if isinstance(view, StatefulSet | Deployment) and isinstance(former, StatefulSet | Deployment):
-        return msgspec.structs.replace(view, status=former.status)  # owned by its controller
+    if isinstance(view, StatefulSet | Deployment) and isinstance(previous, StatefulSet | Deployment):
+        return msgspec.structs.replace(view, status=previous.status)  # owned by its controller
     return view
 
 

@@ -19,7 +19,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.comparison.template import images, template_of
 
 
-def controllers_look(world: World) -> None:
+def controllers_observe(world: World) -> None:
     """Let StatefulSets and Deployments observe their latest generation. Pods of Deployments become ready."""
     for kind in ("StatefulSet", "Deployment"):
         for view in world.observed.children.get(kind, {}).values():
@@ -30,7 +30,7 @@ def controllers_look(world: World) -> None:
                 world.put(kind, msgspec.structs.replace(view, status=status))
 
 
-def pods_are_counted(world: World) -> None:
+def statefulset_scales(world: World) -> None:
     """Run the StatefulSet controller once: create missing pods, then delete the highest surplus pod.
 
     With the policy ``OrderedReady``, it stops at the first pod that is not ready.

@@ -25,8 +25,8 @@ def run(schemas: Schemas, step: ContentStep) -> Schemas:
         case AlterSchemaOwner():
             return _with_schema(schemas, step.schema, replace(schemas.schemas[step.schema], owner=step.owner))
         case GrantOnSchema():
-            former = schemas.schemas[step.schema]
-            return _with_schema(schemas, step.schema, replace(former, granted=former.granted | {*step.granted}))
+            previous = schemas.schemas[step.schema]
+            return _with_schema(schemas, step.schema, replace(previous, granted=previous.granted | {*step.granted}))
         case AlterDefaultPrivileges():
             creator = Creator(step.creator, step.schema)
             granted = schemas.defaults.get(creator, frozenset()) | {*step.granted}
@@ -38,8 +38,8 @@ def run(schemas: Schemas, step: ContentStep) -> Schemas:
                 schemas, step.extension, replace(schemas.extensions[step.extension], schema=step.schema)
             )
         case UpdateExtension():
-            former_version = schemas.extensions[step.extension]
-            return _with_extension(schemas, step.extension, replace(former_version, version=step.version))
+            installed = schemas.extensions[step.extension]
+            return _with_extension(schemas, step.extension, replace(installed, version=step.version))
     raise NotImplementedError(type(step).__name__)
 
 

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pgherd.facts.unknown import Unknown
-from pgherd.forecast.members import configuration_is_heard, members_elect, members_follow, members_join
-from pgherd.forecast.pods import controllers_look, pods_are_counted, pods_end, pods_start
+from pgherd.forecast.members import members_elect, members_follow, members_join, members_load_configuration
+from pgherd.forecast.pods import controllers_observe, pods_end, pods_start, statefulset_scales
 from pgherd.forecast.world import World
 
-HAPPENINGS: tuple[Callable[[World], None], ...] = (
-    controllers_look,
-    pods_are_counted,
+TRANSITIONS: tuple[Callable[[World], None], ...] = (
+    controllers_observe,
+    statefulset_scales,
     pods_start,
     pods_end,
     members_join,
     members_elect,
     members_follow,
-    configuration_is_heard,
+    members_load_configuration,
 )
 """Every state change that happens without the operator."""
 ROUNDS = 100
@@ -35,8 +35,8 @@ def settle(world: World) -> bool:
         return False
     for _ in range(ROUNDS):
         before = world.observed
-        for happen in HAPPENINGS:
-            happen(world)
+        for transition in TRANSITIONS:
+            transition(world)
         if world.observed is before:
             break
     return world.observed is not begin

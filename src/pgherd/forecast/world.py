@@ -40,7 +40,7 @@ class World:
     manifest: Postgresql
     config: OperatorConfiguration
     now: datetime
-    unheard: Mapping[str, tuple[PendingChange, ...]] = field(default_factory=dict)
+    unreported: Mapping[str, tuple[PendingChange, ...]] = field(default_factory=dict)
     left_larger: tuple[PendingChange, ...] = ()
     made: int = 0
 

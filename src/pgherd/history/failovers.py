@@ -103,12 +103,12 @@ def _is_of_creation(ledger: Ledger, at: datetime) -> bool:
     return any(at <= last for last in begun)
 
 
-def _add(ledger: Ledger, change: TimelineChange, former: str, now: datetime) -> Ledger:
-    lost = f" from {former}" if former not in ("", change.leader) else ""
+def _add(ledger: Ledger, change: TimelineChange, previous: str, now: datetime) -> Ledger:
+    lost = f" from {previous}" if previous not in ("", change.leader) else ""
     note = f"{change.leader or 'a member'} took over{lost} (timeline {change.timeline})"
-    if former and former == change.leader:
-        note = f"{former} stopped and became the leader again (timeline {change.timeline})"
-    leaders = (Difference("leader", former, change.leader),) if former and change.leader else ()
+    if previous and previous == change.leader:
+        note = f"{previous} stopped and became the leader again (timeline {change.timeline})"
+    leaders = (Difference("leader", previous, change.leader),) if previous and change.leader else ()
     cause = Cause(Origin.FAILOVER, leaders, at=change.at, note=note)
     if (entry := ledger.open) is not None:
         entry = msgspec.structs.replace(entry, causes=(*entry.causes, cause))

@@ -64,15 +64,15 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], moment: Moment)
         ledger = msgspec.structs.replace(ledger, number=ledger.number + 1, entries=(*ledger.entries, entry))
     goes_on = plan.wait is not None and not any(step.noticeable for step in steps)
     recently = moment.leading_since - TAKEN_OVER_WITHIN
-    former = tuple(
+    previous = tuple(
         step
         if (step.identity in planned and step.began > recently) or (goes_on and step.noticeable)
         else _ended(step, moment)
         for step in entry.steps
     )
-    known = {step.identity for step in former if not step.ended}
+    known = {step.identity for step in previous if not step.ended}
     new = tuple(step for step in steps if step.identity not in known)
-    return _replace_last(ledger, msgspec.structs.replace(entry, steps=former + new))
+    return _replace_last(ledger, msgspec.structs.replace(entry, steps=previous + new))
 
 
 def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], moment: Moment) -> bool:
@@ -94,7 +94,7 @@ def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], moment: Mom
     )
 
 
-def foretell(ledger: Ledger, forecast: Iterable[str]) -> Ledger:
+def add_forecast(ledger: Ledger, forecast: Iterable[str]) -> Ledger:
     """Attach the predicted disturbing steps to the entry that has just started."""
     return _replace_last(ledger, msgspec.structs.replace(ledger.entries[-1], forecast=tuple(forecast)))
 

@@ -82,8 +82,8 @@ def _failover(entry: Entry) -> str:
 def deviations(entry: Entry) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the disturbing steps that were done but not forecast, and those forecast but not done."""
     done = Counter(step.what for step in entry.steps if step.noticeable)
-    foretold = Counter(entry.forecast or ())
-    return tuple((done - foretold).elements()), tuple((foretold - done).elements())
+    predicted = Counter(entry.forecast or ())
+    return tuple((done - predicted).elements()), tuple((predicted - done).elements())
 
 
 def _writes(entry: Entry) -> str:

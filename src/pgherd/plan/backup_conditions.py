@@ -18,15 +18,15 @@ from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
-Former = Mapping[str, Any]
+StoredStatus = Mapping[str, Any]
 """The status currently stored in the resource."""
 
 
-def archive_conditions(observed: Observed, former: Former) -> Sequence[DerivedCondition]:
+def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[DerivedCondition]:
     """Return the Archiving and BackedUp conditions; none if the members report no archive."""
     patroni, kinds = observed.patroni, (ConditionType.ARCHIVING, ConditionType.BACKED_UP)
     if isinstance(patroni, Unknown):
-        known = {condition.get("type") for condition in former.get("conditions") or ()}
+        known = {condition.get("type") for condition in previous.get("conditions") or ()}
         message = "Patroni is unreachable"
         return [DerivedCondition(kind, None, Reason.UNKNOWN, message) for kind in kinds if kind in known]
     archive = archive_of(patroni.members)
@@ -81,7 +81,7 @@ def _restorable(archive: Archive) -> str:
     return f"any point in time since {archive.since}{until} can be restored{f', except {gaps}' if gaps else ''}"
 
 
-def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCondition]:
+def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[DerivedCondition]:
     """Return the BackupProved condition; none if restore tests are disabled or have not run yet.
 
     The job succeeds only if it has verified the newest backup. The previous result stays until the newest backup has
@@ -102,7 +102,7 @@ def proof_conditions(observed: Observed, former: Former) -> Sequence[DerivedCond
             return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
     return [
         DerivedCondition(kind, known["status"] == "True", Reason(known["reason"]), known["message"])
-        for known in former.get("conditions") or ()
+        for known in previous.get("conditions") or ()
         if known.get("type") == kind
     ]
 

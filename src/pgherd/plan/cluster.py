@@ -19,7 +19,7 @@ from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.immutable import with_live_claim_labels
 from pgherd.plan.comparison.managed_keys import with_record
 from pgherd.plan.comparison.template import with_change, with_digest
-from pgherd.plan.credentials import FormerSecrets, former_secrets
+from pgherd.plan.credentials import PreviousSecrets, previous_secrets
 from pgherd.plan.steps import Manifest
 
 
@@ -55,8 +55,8 @@ class Cluster:
         return role_secrets(self.context)
 
     @cached_property
-    def former_secrets(self) -> FormerSecrets:
-        return former_secrets(self.observed, self.role_secrets)
+    def previous_secrets(self) -> PreviousSecrets:
+        return previous_secrets(self.observed, self.role_secrets)
 
     @property
     def postgresql(self) -> Postgresql:

@@ -72,7 +72,7 @@ def consequence(before: Context, after: Context) -> Consequence:
         return Consequence(Disruption.REFUSED, faults=tuple(map(str, faults)))
     disruptions = [*_dynamic(before, after)]
     renamed = _renamed_secrets(before, after)
-    changes = [f"Secret/{name}: replaces {former}, which stays" for former, name in renamed.items()]
+    changes = [f"Secret/{name}: replaces {previous}, which stays" for previous, name in renamed.items()]
     for identity in [*old, *(added for added in new if added not in old)]:
         old_child, new_child = old.get(identity), new.get(identity)
         if old_child == new_child:
@@ -90,11 +90,11 @@ def consequence(before: Context, after: Context) -> Consequence:
 
 def _renamed_secrets(before: Context, after: Context) -> dict[str, str]:
     """Map the old name of each renamed role Secret to its new name."""
-    former = {secret.role: secret.name for secret in role_secrets(before)}
+    previous = {secret.role: secret.name for secret in role_secrets(before)}
     return {
-        former[secret.role]: secret.name
+        previous[secret.role]: secret.name
         for secret in role_secrets(after)
-        if former.get(secret.role, secret.name) != secret.name
+        if previous.get(secret.role, secret.name) != secret.name
     }
 
 
@@ -105,9 +105,9 @@ def _children(ctx: Context) -> dict[str, Manifest]:
 def _moves(old: Mapping[str, Manifest], new: Mapping[str, Manifest]) -> list[Fault]:
     return [
         fault
-        for identity, wanted in new.items()
-        if wanted["kind"] == "StatefulSet" and identity in old
-        for fault in moves(old[identity], wanted)
+        for identity, desired in new.items()
+        if desired["kind"] == "StatefulSet" and identity in old
+        for fault in moves(old[identity], desired)
     ]
 
 

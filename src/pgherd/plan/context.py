@@ -25,7 +25,7 @@ from pgherd.facts.upgrades import SCRIPT
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
-from pgherd.plan.credentials import FormerSecrets, credential, former_secrets
+from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
 from pgherd.plan.takeover import was_taken_over
 
 
@@ -63,9 +63,9 @@ def build_context(
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
     bare = with_held_parameters(observed, bare)
-    wanted = role_secrets(bare)
-    former = former_secrets(observed, wanted)
-    credentials = {secret.role: _credential(observed, secret, bare, draw, former) for secret in wanted}
+    desired = role_secrets(bare)
+    previous = previous_secrets(observed, desired)
+    credentials = {secret.role: _credential(observed, secret, bare, draw, previous) for secret in desired}
     return replace(
         bare,
         credentials={
@@ -89,11 +89,11 @@ def _pod_version(observed: Observed) -> str:
 
 
 def _credential(
-    observed: Observed, role_secret: RoleSecret, bare: Context, draw: Callable[[], Secret], former: FormerSecrets
+    observed: Observed, role_secret: RoleSecret, bare: Context, draw: Callable[[], Secret], previous: PreviousSecrets
 ) -> Credential | Fault:
     if role_secret.origin is RoleOrigin.INFRASTRUCTURE:
         return Credential(username=role_secret.role, password=bare.infrastructure_roles[role_secret.role].password)
-    return credential(observed, role_secret, bare.config, draw, former)
+    return credential(observed, role_secret, bare.config, draw, previous)
 
 
 def _sidecar_services(observed: Observed) -> frozenset[str]:

@@ -16,17 +16,17 @@ from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
 
-FormerSecrets = Mapping[str, Sequence[SecretObject]]
+PreviousSecrets = Mapping[str, Sequence[SecretObject]]
 """Role → its Secrets under previous names or in a previous namespace, the newest first."""
 
 
-def former_secrets(observed: Observed, wanted: Iterable[RoleSecret]) -> FormerSecrets:
+def previous_secrets(observed: Observed, desired: Iterable[RoleSecret]) -> PreviousSecrets:
     """Find the Secrets that the roles had before ``secret_name_template`` or their namespace changed.
 
     A Secret in another namespace counts for the roles that belong there only. Otherwise, everyone who can create
     Secrets in some namespace could choose the superuser's password.
     """
-    by_name = {secret.role: secret for secret in wanted}
+    by_name = {secret.role: secret for secret in desired}
     present = {(secret.namespace, secret.name) for secret in by_name.values()}
     candidates = [
         secret
@@ -53,7 +53,7 @@ def credential(
     role_secret: RoleSecret,
     config: OperatorConfiguration,
     draw: Callable[[], Secret],
-    former: FormerSecrets,
+    previous: PreviousSecrets,
 ) -> Credential | Fault:
     """Return the content of the Secret, or what is wrong with it.
 
@@ -70,16 +70,16 @@ def credential(
         )
     secret = observed.child("Secret", role_secret.name, role_secret.namespace)
     if not isinstance(secret, SecretObject):
-        known = _renamed(role_secret, former) or _moved(observed, role_secret) or _of_source(observed, role_secret)
+        known = _renamed(role_secret, previous) or _moved(observed, role_secret) or _of_source(observed, role_secret)
         return known or Credential(username=role_secret.role, password=draw(), stored=False)
     if owner := _owner(observed, secret, config):
-        cure = f"rename the role or, if {owner} no longer exists, remove the annotation {CLUSTER} from the Secret"
-        return _fault(observed, role_secret, f"belongs to {owner}", cure)
+        fix = f"rename the role or, if {owner} no longer exists, remove the annotation {CLUSTER} from the Secret"
+        return _fault(observed, role_secret, f"belongs to {owner}", fix)
     password = secret.data.get("password")
     if not password:
-        cure = "set the password, or delete the Secret to generate a new one"
+        fix = "set the password, or delete the Secret to generate a new one"
         return _fault(
-            observed, role_secret, f"is missing or empty, so role {role_secret.role} is left as it is", cure, "password"
+            observed, role_secret, f"is missing or empty, so role {role_secret.role} is left as it is", fix, "password"
         )
     return _content(role_secret, secret, password)
 
@@ -96,9 +96,9 @@ def _content(role_secret: RoleSecret, secret: SecretObject, password: Secret) ->
     )
 
 
-def _renamed(role_secret: RoleSecret, former: FormerSecrets) -> Credential | None:
+def _renamed(role_secret: RoleSecret, previous: PreviousSecrets) -> Credential | None:
     """The login in the newest Secret that the role had under another name."""
-    for secret in former.get(role_secret.role, ()):
+    for secret in previous.get(role_secret.role, ()):
         if password := secret.data.get("password"):
             return replace(_content(role_secret, secret, password), stored=False)
     return None
@@ -109,13 +109,13 @@ def _moved(observed: Observed, role_secret: RoleSecret) -> Credential | None:
 
     This includes a Secret that a user created.
     """
-    former = observed.child("Secret", role_secret.name)
-    if role_secret.namespace == observed.key.namespace or not isinstance(former, SecretObject):
+    previous = observed.child("Secret", role_secret.name)
+    if role_secret.namespace == observed.key.namespace or not isinstance(previous, SecretObject):
         return None
-    password, owner = former.data.get("password"), claimed_by(former)
+    password, owner = previous.data.get("password"), claimed_by(previous)
     if not password or owner not in ("", str(observed.key)):
         return None
-    return replace(_content(role_secret, former, password), stored=False)
+    return replace(_content(role_secret, previous, password), stored=False)
 
 
 def _of_source(observed: Observed, role_secret: RoleSecret) -> Credential | None:
@@ -143,6 +143,6 @@ def _owner(observed: Observed, secret: SecretObject, config: OperatorConfigurati
     return f"a cluster {label}"
 
 
-def _fault(observed: Observed, role_secret: RoleSecret, problem: str, cure: str, key: str = "") -> Fault:
+def _fault(observed: Observed, role_secret: RoleSecret, problem: str, fix: str, key: str = "") -> Fault:
     place = f"{role_secret.namespace}/" if role_secret.namespace != observed.key.namespace else ""
-    return Fault(f"Secret/{place}{role_secret.name}{f' data.{key}' if key else ''}", problem, cure)
+    return Fault(f"Secret/{place}{role_secret.name}{f' data.{key}' if key else ''}", problem, fix)

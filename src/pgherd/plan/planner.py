@@ -25,25 +25,25 @@ from pgherd.plan.children.obsolete import plan_obsolete
 from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
-from pgherd.plan.children.service_account import plan_surroundings
+from pgherd.plan.children.service_account import plan_service_account
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.databases import plan_databases
-from pgherd.plan.databases.departed_users import plan_former_members
+from pgherd.plan.databases.departed_users import plan_departed_users
 from pgherd.plan.databases.grants import plan_grants
 from pgherd.plan.databases.personal_logins import plan_personal_logins
 from pgherd.plan.databases.pooler_lookup import plan_pooler_lookup
 from pgherd.plan.databases.publications import plan_publications
 from pgherd.plan.databases.removal import plan_removal
 from pgherd.plan.databases.roles import plan_pod_logins, plan_roles
-from pgherd.plan.databases.rotation import plan_former_logins, plan_rotation
+from pgherd.plan.databases.rotation import plan_expired_logins, plan_rotation
 from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
 from pgherd.plan.deletion.finalizer import plan_finalizer
-from pgherd.plan.deletion.temporary_clone import plan_end_of_look
+from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
-from pgherd.plan.leadership.stale_primaries import plan_former_primaries
+from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
-from pgherd.plan.members.discovery import plan_place
+from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -71,19 +71,19 @@ class Concern:
 CONCERNS = (
     finalizer := Concern("finalizer", plan_finalizer),
     # Without the finalizer, a temporary clone could leave its volume behind.
-    Concern("end of a look", plan_end_of_look, needs=(finalizer,)),
+    Concern("clone expiry", plan_clone_expiry, needs=(finalizer,)),
     # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
     Concern("operations", lambda this: this.operations),
     # No dependencies, because a node drain waits for this switchover.
-    Concern("leaving a node", lambda this: this.node_drain),
+    Concern("node drain", lambda this: this.node_drain),
     # No dependencies, because the primary Service must never route to two pods.
-    Concern("former primaries", plan_former_primaries, independent=True),
-    place := Concern("place", plan_place),
+    Concern("stale primaries", plan_stale_primaries, independent=True),
+    discovery := Concern("discovery", plan_discovery),
     # Records the template on each pod, which would be wrong if that template cannot be written.
-    marks := Concern("marks", plan_marks, needs=(place,)),
+    marks := Concern("marks", plan_marks, needs=(discovery,)),
     # Adopted objects count as up to date, which they are not if the discovery settings differ.
-    Concern("take-over", plan_takeover, needs=(place,)),
-    account := Concern("surroundings", plan_surroundings),
+    Concern("takeover", plan_takeover, needs=(discovery,)),
+    account := Concern("service account", plan_service_account),
     Concern("version", plan_version),
     pod_secrets := Concern("secrets", plan_pod_secrets, independent=True),
     pooler_secret := Concern("pooler secret", plan_pooler_secret),
@@ -93,14 +93,14 @@ CONCERNS = (
     # Before the pods, which wait for the certificate.
     Concern("certificate", plan_server_certificate),
     # With other labels they would match no pod.
-    endpoints := Concern("endpoints", plan_endpoints, needs=(place,)),
+    endpoints := Concern("endpoints", plan_endpoints, needs=(discovery,)),
     # With other labels they would select no pod. Kubernetes creates no Endpoints for a Service without a selector, so
     # the primary's Endpoints come first.
-    Concern("services", plan_services, needs=(place, endpoints), independent=True),
+    Concern("services", plan_services, needs=(discovery, endpoints), independent=True),
     # With other labels they would protect no pod.
-    Concern("disruption budgets", plan_disruption, needs=(place,), independent=True),
+    Concern("disruption budgets", plan_disruption, needs=(discovery,), independent=True),
     # With other labels it would block no traffic, or all of it.
-    Concern("network policy", plan_network_policy, needs=(place,)),
+    Concern("network policy", plan_network_policy, needs=(discovery,)),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
     # - discovery: members with different settings cannot find each other.
@@ -111,13 +111,13 @@ CONCERNS = (
     pods := Concern(
         "pods",
         lambda this: this.pods,
-        needs=(place, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints),
+        needs=(discovery, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints),
     ),
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),
     Concern("Patroni's objects", plan_adopted, independent=True),
-    Concern("first start", plan_bootstrap),
+    Concern("bootstrap", plan_bootstrap),
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
     Concern("configuration", lambda this: this.configuration, needs=(pods,)),
     Concern("role of the cluster", lambda this: this.cluster_role, needs=(pods,)),
@@ -139,15 +139,15 @@ CONCERNS = (
     Concern("removal", plan_removal, needs=(pods,)),
     # A new login is published in its Secret one pass after the database accepts it.
     Concern("rotation", plan_rotation, independent=True),
-    Concern("former logins", plan_former_logins),
-    Concern("former members", plan_former_members),
+    Concern("expired logins", plan_expired_logins),
+    Concern("departed users", plan_departed_users),
     Concern("personal logins", plan_personal_logins, independent=True),
     Concern("pooler pod annotations", plan_pooler_annotations, independent=True),
     # - discovery: with other labels the Service would select no pod.
     # - account: the pods do not start without it.
     # - pooler secret: the user list would hold a password that no Secret has.
     # Clients of the database are created after it and removed before it.
-    Concern("poolers", plan_poolers, needs=(place, account, pooler_secret)),
+    Concern("poolers", plan_poolers, needs=(discovery, account, pooler_secret)),
     # A job without its account or the superuser's Secret cannot start, which would show only at its scheduled time.
     Concern("logical backup", plan_logical_backup, needs=(account, pod_secrets)),
     Concern("backup proof", plan_backup_proof, needs=(account, pod_secrets)),

@@ -27,7 +27,7 @@ def after_others(cluster: Cluster, subject: str) -> Blocked | None:
     return Blocked(subject, reason) if reason else None
 
 
-def needs_turn(plan: Plan) -> bool:
+def needs_rollout_slot(plan: Plan) -> bool:
     """True if the plan disconnects clients, now or in a later pass."""
     return any(
         (isinstance(step, Apply) and step.changes_template)

@@ -24,9 +24,9 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
-from pgherd.plan.leadership.stale_primaries import former_primaries
+from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, Plan
-from pgherd.plan.volumes.disk_space import room_conditions, why_read_only
+from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
 Status = dict[str, Any]
 
@@ -44,20 +44,20 @@ class StatusFacts:
 
     observed: Observed
     plan: Plan
-    wanted: int | None
+    desired: int | None
     failures: Sequence[str] = ()
     unhandled: Sequence[str] = ()
-    former: Mapping[str, Any] = field(default_factory=dict)
+    previous: Mapping[str, Any] = field(default_factory=dict)
     advice: Sequence[Notice] = ()
 
     @property
-    def word(self) -> str:
-        return str(self.former.get("PostgresClusterStatus", ""))
+    def stored_status(self) -> str:
+        return str(self.previous.get("PostgresClusterStatus", ""))
 
     @property
     def created(self) -> bool:
         """True if the creation of the cluster has completed."""
-        return self.word not in _NOT_CREATED
+        return self.stored_status not in _NOT_CREATED
 
     @property
     def generation(self) -> int:
@@ -72,17 +72,17 @@ class StatusFacts:
     @property
     def updating(self) -> bool:
         """True if a manifest change has not been fully applied yet."""
-        changed = self.former.get("observedGeneration", self.generation) != self.generation
-        return changed or self.word in (ClusterStatus.UPDATING, ClusterStatus.UPDATE_FAILED)
+        changed = self.previous.get("observedGeneration", self.generation) != self.generation
+        return changed or self.stored_status in (ClusterStatus.UPDATING, ClusterStatus.UPDATE_FAILED)
 
     @property
     def missing(self) -> int:
         """Number of desired members that have no pod."""
-        return max(0, (self.wanted or 0) - len(self.observed.instances))
+        return max(0, (self.desired or 0) - len(self.observed.instances))
 
     @property
     def was_ready(self) -> bool:
-        conditions = self.former.get("conditions") or ()
+        conditions = self.previous.get("conditions") or ()
         return any(entry.get("type") == "Ready" and entry.get("status") == "True" for entry in conditions)
 
 
@@ -95,31 +95,31 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         _degraded(facts),
         validity,
         _paused(facts),
-        *room_conditions(facts.observed),
-        *archive_conditions(facts.observed, facts.former),
-        *proof_conditions(facts.observed, facts.former),
+        *disk_space_conditions(facts.observed),
+        *archive_conditions(facts.observed, facts.previous),
+        *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
     )
     return {
-        "PostgresClusterStatus": str(_word(facts, verdicts)),
+        "PostgresClusterStatus": str(_cluster_status(facts, verdicts)),
         "observedGeneration": facts.generation,
         "conditions": [_condition(verdict, facts, now) for verdict in verdicts],
     }
 
 
-def same(status: Mapping[str, Any], former: Mapping[str, Any]) -> bool:
+def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
     return all(
-        status.get(key) == former.get(key) for key in ("PostgresClusterStatus", "observedGeneration", "conditions")
+        status.get(key) == previous.get(key) for key in ("PostgresClusterStatus", "observedGeneration", "conditions")
     )
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:
     status = {True: "True", False: "False", None: "Unknown"}[verdict.status]
-    former: Mapping[str, Any] = next(
-        (condition for condition in facts.former.get("conditions") or () if condition.get("type") == verdict.type), {}
+    previous: Mapping[str, Any] = next(
+        (condition for condition in facts.previous.get("conditions") or () if condition.get("type") == verdict.type), {}
     )
-    since = former.get("lastTransitionTime") if former.get("status") == status else None
+    since = previous.get("lastTransitionTime") if previous.get("status") == status else None
     return {
         "type": str(verdict.type),
         "status": status,
@@ -163,7 +163,7 @@ def _primary(observed: Observed) -> Instance | None:
 
 def _ready(facts: StatusFacts) -> DerivedCondition:
     kind, observed = ConditionType.READY, facts.observed
-    if facts.wanted == 0:
+    if facts.desired == 0:
         if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
             message = f"the cluster is hibernated (spec.hibernated); pgherd wake {observed.key.name} starts it"
             return DerivedCondition(kind, False, Reason.HIBERNATED, message)
@@ -216,7 +216,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     reason = Reason.UPDATING if facts.created else Reason.CREATING
     if facts.deleting:
         reason = Reason.DELETING
-    if facts.wanted is None and not plan.blocked and not facts.deleting:
+    if facts.desired is None and not plan.blocked and not facts.deleting:
         return DerivedCondition(kind, False, Reason.INVALID, "nothing is changed until the manifest can be used")
     if plan.blocked:
         others_first = all(item.because == facts.observed.others_first for item in plan.blocked)
@@ -244,7 +244,7 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     kind = ConditionType.DEGRADED
     if facts.failures:
         return DerivedCondition(kind, True, Reason.STEP_FAILED, "; ".join(dict.fromkeys(facts.failures)))
-    sick = [
+    unhealthy = [
         f"{instance.name}{'' if instance.is_healthy else ' is not healthy'} ({state(facts.observed, instance)})"
         for instance in facts.observed.instances
         # A leader on an unreachable node is alive while it holds its lock, but cannot be repaired or replaced.
@@ -255,12 +255,12 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     troubled = any(cause(facts.observed, instance) for instance in facts.observed.instances)
     if isinstance(facts.observed.patroni, Unknown) and facts.observed.instances and not troubled:
         return DerivedCondition(kind, None, Reason.UNKNOWN, f"the state of the members is {facts.observed.patroni}")
-    sick += filter(None, (_several_primaries(facts.observed),))
+    unhealthy += filter(None, (_several_primaries(facts.observed),))
     if facts.missing:
-        sick.append(f"{facts.missing} of {facts.wanted} members do not exist")
+        unhealthy.append(f"{facts.missing} of {facts.desired} members do not exist")
     poolers = [pooler.problem for pooler in facts.observed.poolers if pooler.problem]
-    if sick and (facts.created or troubled):
-        return DerivedCondition(kind, True, Reason.MEMBERS_UNHEALTHY, "; ".join([*sick, *poolers]))
+    if unhealthy and (facts.created or troubled):
+        return DerivedCondition(kind, True, Reason.MEMBERS_UNHEALTHY, "; ".join([*unhealthy, *poolers]))
     if poolers:
         return DerivedCondition(kind, True, Reason.POOLERS_UNHEALTHY, "; ".join(poolers))
     return DerivedCondition(kind, False, Reason.AS_WANTED)
@@ -269,7 +269,7 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
 def _several_primaries(observed: Observed) -> str:
     """Report a split brain, in which the writes to all but one primary are lost; empty if there is none."""
     primaries = {instance.name for instance in observed.instances if _calls_itself_primary(instance)}
-    primaries |= {instance.name for instance in former_primaries(observed)}
+    primaries |= {instance.name for instance in stale_primaries(observed)}
     return f"{' and '.join(sorted(primaries))} each claim to be the primary" if len(primaries) > 1 else ""
 
 
@@ -287,7 +287,7 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 
 
-def _word(facts: StatusFacts, verdicts: Sequence[DerivedCondition]) -> ClusterStatus:
+def _cluster_status(facts: StatusFacts, verdicts: Sequence[DerivedCondition]) -> ClusterStatus:
     by_type = {verdict.type: verdict for verdict in verdicts}
     if isinstance(facts.observed.manifest, Misnamed):
         return ClusterStatus.INVALID
@@ -302,6 +302,6 @@ def _word(facts: StatusFacts, verdicts: Sequence[DerivedCondition]) -> ClusterSt
             return ClusterStatus.CREATE_FAILED
         return ClusterStatus.UPDATE_FAILED if facts.updating else ClusterStatus.SYNC_FAILED
     if not facts.created:
-        complete = (ready or facts.wanted == 0) and not progressing
+        complete = (ready or facts.desired == 0) and not progressing
         return ClusterStatus.RUNNING if complete else ClusterStatus.CREATING
     return ClusterStatus.UPDATING if facts.updating and progressing else ClusterStatus.RUNNING

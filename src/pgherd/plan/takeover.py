@@ -38,7 +38,7 @@ from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
 def plan_takeover(cluster: Cluster) -> Iterator[Step]:
     adoptions = [
         Adoption(manifest=manifest, as_it_is=manifest["kind"] == "Deployment")
-        for manifest in _wanted(cluster)
+        for manifest in _desired(cluster)
         if (current := cluster.live(manifest)) is not None
         and not current.metadata.deleting
         and is_foreign(current)
@@ -60,7 +60,7 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
         )
 
 
-def _wanted(cluster: Cluster) -> Iterator[Manifest]:
+def _desired(cluster: Cluster) -> Iterator[Manifest]:
     """Yield all desired children as their concerns apply them, except the StatefulSet and shared objects."""
     ctx = cluster.context
     endpoints, job = desired_master_endpoints(ctx), desired_backup_job(ctx)

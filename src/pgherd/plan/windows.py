@@ -23,7 +23,7 @@ OPEN_FOR = timedelta(hours=1)
 
 def held_until_window(cluster: Cluster, operation: WindowOperation, subject: str) -> Blocked | None:
     """Block an action that must wait for a window; None if it may start now."""
-    if operation not in cluster.config.maintenance_window_operations or _opened_by_a_person(cluster):
+    if operation not in cluster.config.maintenance_window_operations or _is_overridden(cluster):
         return None
     if is_open(windows(cluster.context), cluster.now):
         return None
@@ -45,7 +45,7 @@ def has_windows(cluster: Cluster) -> bool:
 def may_interrupt(cluster: Cluster) -> bool:
     """True if an open window or the annotation allows a short outage. Having no windows does not allow one."""
     named = windows(cluster.context)
-    return _opened_by_a_person(cluster) or (bool(named) and is_open(named, cluster.now))
+    return _is_overridden(cluster) or (bool(named) and is_open(named, cluster.now))
 
 
 def with_open_window(manifest: Postgresql, until: datetime) -> Postgresql:
@@ -54,6 +54,6 @@ def with_open_window(manifest: Postgresql, until: datetime) -> Postgresql:
     return manifest.model_copy(update={"metadata": manifest.metadata.model_copy(update={"annotations": annotations})})
 
 
-def _opened_by_a_person(cluster: Cluster) -> bool:
+def _is_overridden(cluster: Cluster) -> bool:
     until = read_opening((cluster.postgresql.metadata.annotations or {}).get(OPEN_UNTIL, ""))
     return until is not None and cluster.now < until

@@ -20,7 +20,7 @@ from pgherd.plan.steps import Delete, Step
 
 def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
     obsolete = obsolete_children(cluster.context)
-    for child in (*obsolete, *_former_secrets(cluster, obsolete), *_vanished_streams(cluster)):
+    for child in (*obsolete, *_previous_secrets(cluster, obsolete), *_vanished_streams(cluster)):
         view = cluster.observed.child(child.kind, child.name)
         if view is None or view.metadata.deleting or not view.metadata.labels.items() >= child.labels.items():
             continue
@@ -35,7 +35,7 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
             )
 
 
-def _former_secrets(cluster: Cluster, obsolete: Iterable[Obsolete]) -> Iterator[Obsolete]:
+def _previous_secrets(cluster: Cluster, obsolete: Iterable[Obsolete]) -> Iterator[Obsolete]:
     """Yield the copies that obsolete Secrets have under previous names."""
     labels = {child.name: child.labels for child in obsolete if child.kind == "Secret"}
     for name, secret in cluster.observed.secrets.items():

@@ -36,12 +36,12 @@ def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
         current = cluster.live(manifest)
         if not isinstance(current, Deployment):
             continue
-        wanted = _wanted(manifest)
-        former = _recorded(current) - wanted.keys()
+        desired = _desired(manifest)
+        previous = _recorded(current) - desired.keys()
         for pod in _pods(cluster, current.metadata.name):
             present = pod.metadata.annotations
-            changes: dict[str, str | None] = {key: text for key, text in wanted.items() if present.get(key) != text}
-            changes |= dict.fromkeys(sorted(former & present.keys()))
+            changes: dict[str, str | None] = {key: text for key, text in desired.items() if present.get(key) != text}
+            changes |= dict.fromkeys(sorted(previous & present.keys()))
             if changes:
                 yield PatchObject(
                     reason="the annotations of pods changed",
@@ -56,13 +56,13 @@ def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
 
 def with_present_annotations(cluster: Cluster, manifest: Manifest) -> Manifest:
     """Return the Deployment as it is to be written: with its record, and no new pod template for annotations alone."""
-    current, wanted = cluster.live(manifest), _wanted(manifest)
+    current, target = cluster.live(manifest), _desired(manifest)
     if not isinstance(current, Deployment):
-        return _recording(manifest, set(wanted))
+        return _recording(manifest, set(target))
     template = fields(current.spec.template)
     present = (template.get("metadata") or {}).get("annotations") or {}
     carried = {*present, *(key for pod in _pods(cluster, current.metadata.name) for key in pod.metadata.annotations)}
-    manifest = _recording(manifest, wanted.keys() | (_recorded(current) & carried))
+    manifest = _recording(manifest, target.keys() | (_recorded(current) & carried))
     desired = manifest["spec"]["template"]["metadata"].get("annotations") or {}
     if present.get(ROTATED) != desired.get(ROTATED):
         return manifest  # PgBouncer reads its login when it starts
@@ -70,7 +70,7 @@ def with_present_annotations(cluster: Cluster, manifest: Manifest) -> Manifest:
     return manifest if changes_template(current, kept) else kept
 
 
-def _wanted(manifest: Manifest) -> Mapping[str, str]:
+def _desired(manifest: Manifest) -> Mapping[str, str]:
     annotations: Mapping[str, str] = manifest["spec"]["template"]["metadata"].get("annotations") or {}
     return {key: text for key, text in annotations.items() if key != ROTATED}
 

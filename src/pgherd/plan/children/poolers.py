@@ -26,13 +26,13 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Step, Wait
 
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 
 
 def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the poolers. They stay unchanged while their users are unknown or hibernation is starting."""
     if cluster.postgresql.spec.hibernated and cluster.observed.instances:
-        yield Wait(reason="poolers stop after the last member", seconds=LOOK_AGAIN)
+        yield Wait(reason="poolers stop after the last member", seconds=RECHECK)
         return
     reason = unknown_users(cluster.context)
     for role in poolers(cluster.context):

@@ -53,8 +53,8 @@ def plan_server_certificate(cluster: Cluster) -> Iterator[Step | Blocked]:
     name = secret["metadata"]["name"]
     current = cluster.observed.child("Secret", name)
     if current is not None and HOSTS not in current.metadata.annotations:
-        cure = "pgherd did not create that Secret. To fix: name it in spec.tls.secretName, or delete it"
-        yield Blocked(f"issue a certificate in Secret/{name}", cure)
+        fix = "pgherd did not create that Secret. To fix: name it in spec.tls.secretName, or delete it"
+        yield Blocked(f"issue a certificate in Secret/{name}", fix)
         return
     reason = due(current.metadata.annotations, hosts, cluster.now) if current is not None else MISSING
     if reason:

@@ -17,7 +17,7 @@ from pgherd.plan.steps import Apply, Step
 SHARED_KINDS = ("ServiceAccount", "RoleBinding")
 
 
-def plan_surroundings(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_service_account(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Create missing objects. One that cannot be read may still exist, so it does not block the pods."""
     for manifest in desired_shared(cluster.context):
         kind, name = manifest["kind"], manifest["metadata"]["name"]

@@ -54,19 +54,19 @@ def with_declared(observed: Observed, ctx: Context, manifest: Manifest) -> Manif
 
 
 def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
-    former, gone = ctx.declared, left(ctx)
+    previous, gone = ctx.declared, left(ctx)
     grants = wanted_grants(ctx).grants
-    databases = former.databases | named_databases(ctx) if action(ctx, "databases") != KEEP else frozenset()
-    roles = (former.roles - others_roles(ctx)) | named_roles(ctx) if action(ctx, "roles") != KEEP else frozenset()
-    closed = former.closed | (gone.databases if action(ctx, "databases") == DISABLE else frozenset())
+    databases = previous.databases | named_databases(ctx) if action(ctx, "databases") != KEEP else frozenset()
+    roles = (previous.roles - others_roles(ctx)) | named_roles(ctx) if action(ctx, "roles") != KEEP else frozenset()
+    closed = previous.closed | (gone.databases if action(ctx, "databases") == DISABLE else frozenset())
     if catalogs is None:
-        return Declared(roles, databases, closed, grants | former.grants)
+        return Declared(roles, databases, closed, grants | previous.grants)
     open_again = {name for name, facts in catalogs.databases.items() if facts.allows_connections} - gone.databases
     return Declared(
         roles=roles - (gone.roles - catalogs.roles.keys()),
         databases=databases - (gone.databases - catalogs.databases.keys()),
         closed=(closed & catalogs.databases.keys()) - open_again,
-        grants=grants | {grant for grant in former.grants if not is_gone(ctx, catalogs, grant)},
+        grants=grants | {grant for grant in previous.grants if not is_gone(ctx, catalogs, grant)},
     )
 
 

@@ -25,7 +25,7 @@ def immutable_difference(current: StatefulSet, manifest: Manifest) -> str:
             [_claim(template) for template in spec["volumeClaimTemplates"]],
         ),
     }
-    return next((field for field, (is_, wanted) in pairs.items() if is_ != wanted), "")
+    return next((field for field, (is_, desired) in pairs.items() if is_ != desired), "")
 
 
 def _claim(template: Mapping[str, Any]) -> Mapping[str, Any]:

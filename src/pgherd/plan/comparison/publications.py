@@ -39,9 +39,9 @@ def leftovers(ctx: Context, catalogs: Catalogs | Unknown) -> frozenset[str] | Un
         return frozenset()
     if isinstance(catalogs, Unknown):
         return catalogs
-    unwanted: set[str] = set()
+    obsolete: set[str] = set()
     for database, contents in catalogs.contents.items():
         if isinstance(contents, Unknown):
             return contents
-        unwanted |= contents.publications.keys() - publications.get(database, {}).keys()
-    return frozenset(unwanted)
+        obsolete |= contents.publications.keys() - publications.get(database, {}).keys()
+    return frozenset(obsolete)

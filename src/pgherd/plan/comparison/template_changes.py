@@ -42,28 +42,28 @@ _COPIED = frozenset({"imagePullPolicy", "serviceAccount"})
 """The server derives these from other fields."""
 
 
-def template_changes(stored: Fields, wanted: Fields, *, lazy: bool) -> tuple[str, ...]:
+def template_changes(stored: Fields, desired: Fields, *, lazy: bool) -> tuple[str, ...]:
     """Return the changed fields, such as ``schedulerName`` and ``container postgres: env LANG``.
 
     ``lazy`` is the option ``enable_lazy_spilo_upgrade``: then images do not count.
     """
-    return tuple(dict.fromkeys(_changes(stored, wanted, lazy=lazy)))
+    return tuple(dict.fromkeys(_changes(stored, desired, lazy=lazy)))
 
 
-def _changes(stored: Fields, wanted: Fields, *, lazy: bool) -> Iterator[str]:
-    labels = ((template.get("metadata") or {}).get("labels") or {} for template in (stored, wanted))
+def _changes(stored: Fields, desired: Fields, *, lazy: bool) -> Iterator[str]:
+    labels = ((template.get("metadata") or {}).get("labels") or {} for template in (stored, desired))
     if next(labels) != next(labels):
         yield "labels of the pod template"
-    before, after = stored.get("spec") or {}, wanted.get("spec") or {}
+    before, after = stored.get("spec") or {}, desired.get("spec") or {}
     for name in _changed_keys(before, after, without=_CONTAINERS):
         yield from _items(name, before.get(name), after.get(name))
     for kind in _CONTAINERS:
-        former, new = ({one["name"]: one for one in spec.get(kind) or ()} for spec in (before, after))
-        for name in dict.fromkeys((*former, *new)):
-            if name not in new or name not in former:
+        previous, new = ({one["name"]: one for one in spec.get(kind) or ()} for spec in (before, after))
+        for name in dict.fromkeys((*previous, *new)):
+            if name not in new or name not in previous:
                 yield f"container {name} {'added' if name in new else 'removed'}"
             else:
-                yield from (f"container {name}: {what}" for what in _container(former[name], new[name], lazy=lazy))
+                yield from (f"container {name}: {what}" for what in _container(previous[name], new[name], lazy=lazy))
 
 
 def _items(name: str, before: Any, after: Any) -> Iterator[str]:
@@ -72,8 +72,8 @@ def _items(name: str, before: Any, after: Any) -> Iterator[str]:
     if not all(isinstance(one, Mapping) and "name" in one for items in lists for one in items) or not any(lists):
         yield name
         return
-    former, new = ({one["name"]: one for one in items} for items in lists)
-    changed = [one for one in dict.fromkeys((*former, *new)) if _differ(former.get(one), new.get(one))]
+    previous, new = ({one["name"]: one for one in items} for items in lists)
+    changed = [one for one in dict.fromkeys((*previous, *new)) if _differ(previous.get(one), new.get(one))]
     yield f"{name} ({', '.join(changed)})" if changed else name
 
 
@@ -82,9 +82,9 @@ def _container(before: Fields, after: Fields, *, lazy: bool) -> Iterator[str]:
     yield from _changed_keys(before, after, without=others)
     if _amounts(before) != _amounts(after):
         yield "resources"
-    former, new = ({entry["name"]: entry for entry in one.get("env") or ()} for one in (before, after))
-    for name in sorted({*former, *new} - IGNORED_VARIABLES):
-        if name not in former or name not in new or _differ(_variable(former[name]), _variable(new[name])):
+    previous, new = ({entry["name"]: entry for entry in one.get("env") or ()} for one in (before, after))
+    for name in sorted({*previous, *new} - IGNORED_VARIABLES):
+        if name not in previous or name not in new or _differ(_variable(previous[name]), _variable(new[name])):
             yield f"env {name}"
 
 

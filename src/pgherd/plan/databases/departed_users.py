@@ -24,11 +24,11 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
 PER_HOUR = 5
-LOOK_AGAIN = 310.0
+RECHECK = 310.0
 """Seconds; slightly longer than the interval at which teams are read (:mod:`pgherd.observe.teams`)."""
 
 
-def plan_former_members(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_departed_users(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Disable the logins of users who are no longer in any team of this cluster."""
     catalogs, options = cluster.observed.catalogs, cluster.config.teams_api
     if not options.enable_team_member_deprecation or not isinstance(catalogs, Catalogs):
@@ -40,7 +40,7 @@ def plan_former_members(cluster: Cluster) -> Iterator[Step | Blocked]:
     teams = cluster.context.teams
     if teams.doubts:
         what = f"disable the login of {_listed(leaving)}"
-        yield Blocked(what, "; ".join(teams.doubts), seconds=LOOK_AGAIN, read_again=True)
+        yield Blocked(what, "; ".join(teams.doubts), seconds=RECHECK, read_again=True)
         return
     named = frozenset() if teams.asks_api else teams.additional.named
     yield from (_retire(cluster, catalogs, role) for role in leaving if role.settings[TEAM] in named)
@@ -54,7 +54,7 @@ def _few_at_a_time(
     """Disable logins within the safety limits. ``members`` is the total number of team members."""
     what = f"disable the login of {_listed(leaving)}"
     if unconfirmed := cluster.context.teams.unconfirmed:
-        yield Blocked(what, unconfirmed, seconds=LOOK_AGAIN, read_again=True)
+        yield Blocked(what, unconfirmed, seconds=RECHECK, read_again=True)
         return
     if len(leaving) > 1 and 2 * len(leaving) > members:
         why = f"{len(leaving)} of {members} users would be locked out at once; if this is intended, run: "
@@ -64,15 +64,15 @@ def _few_at_a_time(
     yield from (_retire(cluster, catalogs, role) for role in leaving[:now])
     if leaving[now:]:
         why = f"at most {PER_HOUR} logins are disabled per hour"
-        yield Blocked(f"disable the login of {_listed(leaving[now:])}", why, seconds=LOOK_AGAIN, read_again=True)
+        yield Blocked(f"disable the login of {_listed(leaving[now:])}", why, seconds=RECHECK, read_again=True)
 
 
 def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
-    former = f"{role.name}{cluster.config.teams_api.role_deletion_suffix}"
+    previous = f"{role.name}{cluster.config.teams_api.role_deletion_suffix}"
     return RetireLogin(
         reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,
-        name=role.name if former in catalogs.roles or len(former.encode()) > 63 else former,
+        name=role.name if previous in catalogs.roles or len(previous.encode()) > 63 else previous,
         moment=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
     )
 
@@ -84,8 +84,8 @@ def _listed(roles: list[RoleFacts]) -> str:
 
 def _in_the_last_hour(cluster: Cluster, catalogs: Catalogs) -> int:
     """Count the logins disabled in the last hour, using the times stored on their roles."""
-    moments = [role.settings[LEFT] for role in catalogs.roles.values() if LEFT in role.settings]
-    return sum(_age(cluster, moment) < timedelta(hours=1) for moment in moments)
+    times = [role.settings[LEFT] for role in catalogs.roles.values() if LEFT in role.settings]
+    return sum(_age(cluster, moment) < timedelta(hours=1) for moment in times)
 
 
 def _age(cluster: Cluster, moment: str) -> timedelta:

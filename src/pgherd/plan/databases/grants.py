@@ -27,7 +27,7 @@ Facts = Mapping[Grant, GrantFacts]
 
 NOT_GIVEN = GrantFacts(objects=1, held=0)
 """Assumed state of a grant that has not been observed yet, as in a forecast."""
-LOOK_AGAIN = 60.0
+RECHECK = 60.0
 """Seconds between checks for a missing schema or table. No event announces its creation."""
 
 
@@ -49,7 +49,7 @@ def grant_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> It
         if isinstance(contents, Unknown):
             yield Blocked(what, contents.reason, read_again=True)
         elif database not in catalogs.databases and database not in named_databases(ctx):
-            yield Blocked(what, "the database does not exist", seconds=LOOK_AGAIN, read_again=True)
+            yield Blocked(what, "the database does not exist", seconds=RECHECK, read_again=True)
         elif database in catalogs.databases:
             facts = contents.grants if contents is not None else {}
             yield from _given(sorted(grants - gone), facts, roles)
@@ -62,9 +62,9 @@ def _given(grants: list[Grant], known: Facts, roles: frozenset[str]) -> Iterator
         facts = known.get(grant, NOT_GIVEN)
         creators = facts.creators - facts.shared - {grant.role} if grant.is_on_all else frozenset()
         if grant.role not in roles:
-            yield Blocked(_what(grant), f"role {grant.role} does not exist", seconds=LOOK_AGAIN, read_again=True)
+            yield Blocked(_what(grant), f"role {grant.role} does not exist", seconds=RECHECK, read_again=True)
         elif not facts.objects and not grant.is_on_all:
-            yield Blocked(_what(grant), "it does not exist", seconds=LOOK_AGAIN, read_again=True)
+            yield Blocked(_what(grant), "it does not exist", seconds=RECHECK, read_again=True)
         elif facts.held < facts.objects or creators:
             missing[grant] = creators
     for place, same in groupby(sorted(missing, key=_place), key=_place):

@@ -19,7 +19,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword, Step, Wait
 
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 
 
 def plan_login(cluster: Cluster, method: str) -> Iterator[Step]:
@@ -39,7 +39,7 @@ def plan_login(cluster: Cluster, method: str) -> Iterator[Step]:
             method=method,
         )
         yield from _flags(cluster, name)
-    yield Wait(reason="roles and databases are read when the superuser can log in", seconds=LOOK_AGAIN)
+    yield Wait(reason="roles and databases are read when the superuser can log in", seconds=RECHECK)
 
 
 def outdated_pods(cluster: Cluster) -> Iterator[Step]:

@@ -47,7 +47,7 @@ def lookup_changes(lookup: WantedLookup, catalogs: Catalogs, *, role_comes: bool
                 database=name,
                 schema=lookup.schema,
                 role=lookup.role,
-                anew=_is_in_the_way(contents.lookup.function),
+                drop_first=_is_in_the_way(contents.lookup.function),
                 intruders=contents.lookup.intruders,
             )
 

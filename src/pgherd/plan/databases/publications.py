@@ -27,7 +27,7 @@ from pgherd.plan.databases.sql_steps import AlterPublication, CreatePublication,
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
-LOOK_AGAIN = 60.0
+RECHECK = 60.0
 """Seconds between checks for a missing table. No event announces its creation."""
 
 
@@ -83,7 +83,7 @@ def _changes(database: str, publications: WantedPublications, contents: Contents
         if gone := sorted(tables & contents.missing):
             names = ", ".join(".".join(table) for table in gone)
             because = f"no table {names} in database {database}; streams of the application wait for it"
-            yield Blocked(f"publication {name}", because, seconds=LOOK_AGAIN, read_again=True)
+            yield Blocked(f"publication {name}", because, seconds=RECHECK, read_again=True)
         elif existing is None:
             yield CreatePublication(
                 reason="it does not exist, and spec.streams needs it", database=database, name=name, tables=listed

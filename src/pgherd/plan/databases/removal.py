@@ -24,7 +24,7 @@ from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
-LOOK_AGAIN = 310.0
+RECHECK = 310.0
 """Seconds; slightly longer than the interval at which teams are read (:mod:`pgherd.observe.teams`)."""
 _REASON = "it was removed from the manifest, and spec.removal says {}"
 
@@ -38,7 +38,7 @@ def plan_removal(cluster: Cluster) -> Iterator[Step | Blocked]:
         waits = any(isinstance(item, DropDatabase) for item in databases)
         roles = tuple(role_removal(cluster.context, catalogs, only_disable=waits))
         if roles and (doubts := _doubts(cluster.context)):
-            yield Blocked("remove roles that left the manifest", doubts, seconds=LOOK_AGAIN, read_again=True)
+            yield Blocked("remove roles that left the manifest", doubts, seconds=RECHECK, read_again=True)
         else:
             yield from roles
 
@@ -53,27 +53,27 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
     for name in sorted(ctx.declared.closed & named_databases(ctx) & catalogs.databases.keys()):
         if not catalogs.databases[name].allows_connections:
             yield OpenDatabase(reason="the manifest names it again", database=name)
-    wish, removal = action(ctx, "databases"), ctx.postgresql.spec.removal
+    policy, removal = action(ctx, "databases"), ctx.postgresql.spec.removal
     destroyed = frozenset((removal.destroy_data_of if removal else None) or ())
     for name in sorted(left(ctx).databases & catalogs.databases.keys()):
-        reason = _REASON.format(wish)
-        if wish == DISABLE and name in ctx.declared.closed and catalogs.databases[name].allows_connections:
+        reason = _REASON.format(policy)
+        if policy == DISABLE and name in ctx.declared.closed and catalogs.databases[name].allows_connections:
             yield CloseDatabase(reason=reason, database=name)
-        elif wish == DROP and name in destroyed:
+        elif policy == DROP and name in destroyed:
             yield DropDatabase(reason=f"{reason}, and destroyDataOf names it", database=name)
-        elif wish == DROP:
+        elif policy == DROP:
             yield Blocked(f"drop database/{name}", "its data is kept until spec.removal.destroyDataOf names it")
 
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
     """Disable or drop each removed role and its rotated logins."""
-    wish = action(ctx, "roles")
+    policy = action(ctx, "roles")
     for name in sorted(left(ctx).roles):
         for role in catalogs.roles.values():
             if role.name == name or (login_date(name, role.name) and role.is_member_of(name)):
-                yield from _disable(role, _REASON.format(wish))
-                if wish == DROP and "LOGIN" not in role.flags and not only_disable:
-                    yield from _drop(role, catalogs, _REASON.format(wish))
+                yield from _disable(role, _REASON.format(policy))
+                if policy == DROP and "LOGIN" not in role.flags and not only_disable:
+                    yield from _drop(role, catalogs, _REASON.format(policy))
 
 
 def _disable(role: RoleFacts, reason: str) -> Iterator[Step]:

@@ -31,7 +31,7 @@ from pgherd.plan.databases.sql_steps import (
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
 
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 """Seconds. A new leader also triggers a pass."""
 
 _SOURCES = {
@@ -63,7 +63,7 @@ def plan_roles(cluster: Cluster) -> Iterator[Step | Blocked]:
     if isinstance(catalogs, Catalogs):
         yield from (step for step in role_changes(roles, catalogs) if not _is_pod_login(roles, step))
     elif isinstance(catalogs, Unknown) and catalogs is not NOT_ASKED and not isinstance(catalogs, LoginRefused):
-        yield Wait(reason=f"roles and databases cannot be read: {catalogs.reason}", seconds=LOOK_AGAIN)
+        yield Wait(reason=f"roles and databases cannot be read: {catalogs.reason}", seconds=RECHECK)
 
 
 def _is_pod_login(roles: WantedRoles, item: Step | Blocked) -> bool:
@@ -82,7 +82,7 @@ def role_changes(roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Bloc
     for role in roles.roles.values():
         existing = catalogs.roles.get(role.name)
         if role.waits_for_secret and existing is None:
-            yield Wait(reason=f"role/{role.name} is created once its Secret exists", seconds=LOOK_AGAIN)
+            yield Wait(reason=f"role/{role.name} is created once its Secret exists", seconds=RECHECK)
             continue
         if role.waits_for_password and existing is None:
             yield Blocked(f"create role/{role.name}", "its password is not known")
@@ -200,20 +200,20 @@ def _settings(role: WantedRole, catalogs: Catalogs) -> Iterator[Step]:
     current = existing.settings if existing is not None else {}
     # A rotated login starts with a copy of its role's settings. Later changes are not copied.
     copied = model.settings if model is not None and (existing is None or role.unused) else {}
-    for name, wanted in {**copied, **role.settings}.items():
+    for name, desired in {**copied, **role.settings}.items():
         keeps_order = role.origin is RoleOrigin.PREPARED and name == "search_path"
-        value = _with_new_schemas(current.get(name, ""), wanted) if keeps_order else wanted
+        value = _with_new_schemas(current.get(name, ""), desired) if keeps_order else desired
         if name not in current or setting_values(name, current[name]) != setting_values(name, value):
             source = f"role {role.like} has it" if name in copied else _SOURCES[role.origin]
             yield SetRoleSetting(reason=f"it differs, and {source}", role=role.name, setting=name, value=value)
 
 
-def _with_new_schemas(current: str, wanted: str) -> str:
+def _with_new_schemas(current: str, desired: str) -> str:
     """Append missing schemas to a role's current search path.
 
     The order determines which table an application finds and where it creates new ones. It must not change when a
     schema is added, or after a takeover from the Zalando operator, whose order is random (spec lifecycle W-23).
     """
     path = setting_values("search_path", current) if current else ()
-    missing = [schema for schema in setting_values("search_path", wanted) if schema not in path]
+    missing = [schema for schema in setting_values("search_path", desired) if schema not in path]
     return ", ".join('"{}"'.format(schema.replace('"', '""')) for schema in (*path, *missing))

@@ -148,7 +148,7 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
     )
 
 
-def plan_former_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Drop the logins of earlier rotations that are older than the retention."""
     catalogs = cluster.observed.catalogs
     if not isinstance(catalogs, Catalogs):

@@ -53,10 +53,10 @@ class CreateSchema(SchemaStep):
 
 @dataclass(frozen=True, kw_only=True)
 class AlterSchemaOwner(SchemaStep):
-    """``ALTER SCHEMA … OWNER TO``; ``former`` keeps the right to use the schema and to create in it."""
+    """``ALTER SCHEMA … OWNER TO``; ``previous`` keeps the right to use the schema and to create in it."""
 
     owner: str
-    former: str
+    previous: str
 
     @property
     def needs(self) -> frozenset[str]:
@@ -89,7 +89,7 @@ class GrantOnSchema(SchemaStep):
 class AlterDefaultPrivileges(ContentStep):
     """``ALTER DEFAULT PRIVILEGES`` for future objects of ``creator``, and ``GRANT`` on its existing objects.
 
-    ``schema`` is empty for the whole database. Both happen in one transaction, so an object is never left out.
+    ``schema`` is empty for the whole database. Both transition in one transaction, so an object is never left out.
     """
 
     creator: str

@@ -46,10 +46,10 @@ def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def schema_changes(
-    wanted: Mapping[str, WantedSchemas], catalogs: Catalogs, roles: frozenset[str]
+    desired: Mapping[str, WantedSchemas], catalogs: Catalogs, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
     """Yield the steps for each database. ``roles`` are the roles that exist or that this plan creates."""
-    for database, schemas in sorted(wanted.items()):
+    for database, schemas in sorted(desired.items()):
         contents = catalogs.contents.get(database)
         if isinstance(contents, Unknown):
             yield Blocked(f"schemas and privileges in database/{database}", contents.reason, read_again=True)
@@ -60,23 +60,23 @@ def schema_changes(
 
 
 def _changes(
-    database: str, wanted: WantedSchemas, existing: Schemas, roles: frozenset[str]
+    database: str, desired: WantedSchemas, existing: Schemas, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
-    for schema in wanted.schemas:
+    for schema in desired.schemas:
         yield from _schema(database, schema, existing.schemas.get(schema.name), roles)
-    for creator, privileges in wanted.defaults.items():
+    for creator, privileges in desired.defaults.items():
         missing = {one for one in privileges - existing.defaults.get(creator, frozenset()) if one.role in roles}
         if missing and creator.role in roles:
             yield AlterDefaultPrivileges(
-                reason=f"{wanted.source} defines default privileges for objects of {creator.role}",
+                reason=f"{desired.source} defines default privileges for objects of {creator.role}",
                 database=database,
                 creator=creator.role,
                 schema=creator.schema,
                 granted=tuple(sorted(missing)),
             )
-    places = {*existing.schemas, *(schema.name for schema in wanted.schemas)}
-    for name, schema_name in wanted.extensions:
-        source = f"{wanted.source}.extensions.{name}"
+    places = {*existing.schemas, *(schema.name for schema in desired.schemas)}
+    for name, schema_name in desired.extensions:
+        source = f"{desired.source}.extensions.{name}"
         if schema_name not in places:
             yield Blocked(
                 source, f"database {database} has no schema {schema_name}; add it to schemas", read_again=True
@@ -86,28 +86,28 @@ def _changes(
 
 
 def _schema(
-    database: str, wanted: WantedSchema, existing: SchemaFacts | None, roles: frozenset[str]
+    database: str, desired: WantedSchema, existing: SchemaFacts | None, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
-    if wanted.owner not in roles:
+    if desired.owner not in roles:
         return
     if existing is None:
-        reason = f"it does not exist, and {wanted.source} needs it"
-        yield CreateSchema(reason=reason, database=database, schema=wanted.name, owner=wanted.owner)
-    elif existing.owner != wanted.owner and wanted.name != PUBLIC_SCHEMA:
+        reason = f"it does not exist, and {desired.source} needs it"
+        yield CreateSchema(reason=reason, database=database, schema=desired.name, owner=desired.owner)
+    elif existing.owner != desired.owner and desired.name != PUBLIC_SCHEMA:
         yield AlterSchemaOwner(
-            reason=f"it belongs to {existing.owner}, and {wanted.source} gives it to {wanted.owner}",
+            reason=f"it belongs to {existing.owner}, and {desired.source} gives it to {desired.owner}",
             database=database,
-            schema=wanted.name,
-            owner=wanted.owner,
-            former=existing.owner,
+            schema=desired.name,
+            owner=desired.owner,
+            previous=existing.owner,
         )
     granted = existing.granted if existing is not None else frozenset()
-    missing = {(role, privilege) for role, privilege in wanted.granted - granted if role in roles}
+    missing = {(role, privilege) for role, privilege in desired.granted - granted if role in roles}
     if missing:
         yield GrantOnSchema(
-            reason=f"{wanted.source} grants them access",
+            reason=f"{desired.source} grants them access",
             database=database,
-            schema=wanted.name,
+            schema=desired.name,
             granted=tuple(sorted(missing)),
         )
 

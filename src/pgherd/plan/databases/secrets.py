@@ -67,7 +67,7 @@ def plan_role_secrets(cluster: Cluster) -> Iterator[Step]:
         for step in _plan_secret(cluster, secret):
             if not (isinstance(step, CreateSecret) and secret.origin in _OF_ANOTHER_CONCERN):
                 yield step
-        yield from _former(cluster, secret)
+        yield from _update_previous(cluster, secret)
 
 
 def _created(cluster: Cluster, origin: RoleOrigin) -> Iterator[Step]:
@@ -89,7 +89,7 @@ def _plan_secret(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
         yield from plan_apply(cluster, without_content(manifest))
 
 
-def _former(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
+def _update_previous(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
     """Give the role's login to the Secrets that it had under other names, which applications may still read."""
     present = cluster.observed.child("Secret", secret.name, secret.namespace)
     login = cluster.context.credentials.get(secret.role)
@@ -97,12 +97,12 @@ def _former(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
         return
     if REPLACED_BY in present.metadata.annotations:
         yield _patch(present, {"metadata": {"annotations": {REPLACED_BY: None}}}, "its name is in use again", "unmark")
-    for former in cluster.former_secrets.get(secret.role, ()):
+    for previous in cluster.previous_secrets.get(secret.role, ()):
         data = {"username": encoded(login.username), "password": encoded_secret(login.password)}
-        marked = former.metadata.annotations.get(REPLACED_BY) == secret.name
-        if not marked or not same_data(former.data, {"data": data}):
+        marked = previous.metadata.annotations.get(REPLACED_BY) == secret.name
+        if not marked or not same_data(previous.data, {"data": data}):
             patch = {"metadata": {"annotations": {REPLACED_BY: secret.name}}, "data": data}
-            yield _patch(former, patch, f"{secret.name} replaced it", "copy the current login")
+            yield _patch(previous, patch, f"{secret.name} replaced it", "copy the current login")
 
 
 def _patch(secret: View, patch: Manifest, reason: str, what: str) -> PatchObject:

@@ -288,7 +288,7 @@ class InstallLookup(ContentStep):
 
     schema: str
     role: str
-    anew: bool = False
+    drop_first: bool = False
     intruders: tuple[str, ...] = ()
 
     @property
@@ -296,7 +296,7 @@ class InstallLookup(ContentStep):
         return super().needs | {role_subject(self.role)}
 
     def describe(self) -> str:
-        done = "replace" if self.anew else "install"
+        done = "replace" if self.drop_first else "install"
         return f"{done} the lookup function in {self.subject}, schema {self.schema}, for role/{self.role}"
 
 

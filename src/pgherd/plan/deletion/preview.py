@@ -17,7 +17,7 @@ NOT_OURS = "pgherd did not create it"
 
 
 @dataclass(frozen=True)
-class DeletionOutlook:
+class DeletionPreview:
     """Objects affected by a deletion, as ``KIND/name``.
 
     ``goes`` is in deletion order. ``stays`` maps each kept object to the reason, and ``archive`` to the state of the
@@ -44,7 +44,7 @@ class DeletionOutlook:
         return f"Its data is kept on {kept}." if kept else "It has no volumes."
 
 
-def deletion_outlook(observed: Observed, config: OperatorConfiguration, now: datetime) -> DeletionOutlook:
+def deletion_preview(observed: Observed, config: OperatorConfiguration, now: datetime) -> DeletionPreview:
     """Preview the deletion. ``now`` is in UTC; delete protection may require the current date."""
     goes = {
         f"{kind}/{view.metadata.name}": None
@@ -67,7 +67,7 @@ def deletion_outlook(observed: Observed, config: OperatorConfiguration, now: dat
         stays[ARCHIVE] = str(backups.get("message", ""))
     blocked = protection(observed, config, now.date().isoformat())
     restorable = backups is not None and backups.get("status") == "True"
-    return DeletionOutlook(tuple(goes), stays, blocked, observed.unread.get(CLAIM, ""), restorable)
+    return DeletionPreview(tuple(goes), stays, blocked, observed.unread.get(CLAIM, ""), restorable)
 
 
 def _volumes(names: Iterable[str]) -> str:

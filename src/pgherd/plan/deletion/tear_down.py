@@ -47,7 +47,7 @@ FINALIZER = "postgres-operator.acid.zalan.do"
 DELETED = "the cluster was deleted"
 ALL_GONE = "all children are gone"
 RELEASE = "remove the finalizer"
-LOOK_AGAIN = 30.0
+RECHECK = 30.0
 """Seconds; every deletion also arrives as an event."""
 HANGS = 60.0
 """Seconds past its grace period after which the deletion stops waiting for a pod."""
@@ -100,8 +100,8 @@ def unconfirmed(name: str, annotations: Mapping[str, str], config: OperatorConfi
 def confirmation(name: str, config: OperatorConfiguration, today: str) -> dict[str, str]:
     """The annotations with which a resource may be deleted today."""
     options = config.kubernetes
-    wanted = {options.delete_annotation_date_key: today, options.delete_annotation_name_key: name}
-    return {key: value for key, value in wanted.items() if key}
+    desired = {options.delete_annotation_date_key: today, options.delete_annotation_name_key: name}
+    return {key: value for key, value in desired.items() if key}
 
 
 def plan_deletion(observed: Observed, config: OperatorConfiguration, now: datetime, *, gone: bool = False) -> Plan:
@@ -125,7 +125,7 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
             for kind, view in views:
                 if not view.metadata.deleting and (kind, view.metadata.name) != ("Pod", last):
                     yield _delete(kind, view, group)
-            yield Wait(reason=f"{len(views)} objects are being deleted", seconds=LOOK_AGAIN)
+            yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)
             return
 
 
@@ -151,7 +151,7 @@ def stays_because(secret: View, observed: Observed, config: OperatorConfiguratio
     if (
         metadata.ownership
         or not config.kubernetes.enable_cross_namespace_secret
-        or _is_wanted(secret, observed, config)
+        or _is_desired(secret, observed, config)
     ):
         return ""
     user = re.fullmatch(_secret_pattern(observed.key.name, config, "(.+)"), metadata.name)
@@ -160,7 +160,7 @@ def stays_because(secret: View, observed: Observed, config: OperatorConfiguratio
     return "it may belong to a cluster of the same name in another namespace"
 
 
-def _is_wanted(secret: View, observed: Observed, config: OperatorConfiguration) -> bool:
+def _is_desired(secret: View, observed: Observed, config: OperatorConfiguration) -> bool:
     """True if the manifest needs this Secret in this namespace."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql):

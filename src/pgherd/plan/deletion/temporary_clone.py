@@ -16,7 +16,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, PatchObject, Step
 
 
-def plan_end_of_look(cluster: Cluster) -> Iterator[Step | Blocked]:
+def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Delete the clone if it has expired. The controller schedules a pass for the expiry time."""
     observed, resource = cluster.observed, cluster.observed.resource
     if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:

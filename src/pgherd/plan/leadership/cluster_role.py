@@ -29,7 +29,7 @@ from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import ChangeClusterRole, Step, Wait
 
-LOOK_AGAIN = 5.0
+RECHECK = 5.0
 
 
 @dataclass(frozen=True)
@@ -60,11 +60,11 @@ def plan_cluster_role(cluster: Cluster, change: RoleChange) -> Iterator[Step | B
     objection = _promotion(cluster, change) if change.promotes else _demotion(cluster, change)
     if objection:
         what = "the promotion" if change.promotes else f"following {_name(cluster, change)}"
-        yield Blocked(what, objection, seconds=LOOK_AGAIN)
+        yield Blocked(what, objection, seconds=RECHECK)
         return
     reason = "spec.standby was removed from the manifest" if change.promotes else "spec.standby asks for it"
     yield change_step(cluster, change, reason)
-    yield Wait(reason="the role of the cluster changes", seconds=LOOK_AGAIN)
+    yield Wait(reason="the role of the cluster changes", seconds=RECHECK)
 
 
 def change_step(cluster: Cluster, change: RoleChange, reason: str) -> ChangeClusterRole:

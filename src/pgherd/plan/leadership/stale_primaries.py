@@ -18,7 +18,7 @@ PRIMARY = "master"
 """Value of the role label (spec instance 2.2)."""
 
 
-def former_primaries(observed: Observed) -> list[Instance]:
+def stale_primaries(observed: Observed) -> list[Instance]:
     """Return the unresponsive pods that still have the primary label while another member is the primary."""
     leader = observed.leader
     if leader is None or leader.role != PRIMARY or leader.status is None or leader.status.role != "primary":
@@ -30,10 +30,10 @@ def former_primaries(observed: Observed) -> list[Instance]:
     ]
 
 
-def plan_former_primaries(cluster: Cluster) -> Iterator[PatchObject]:
+def plan_stale_primaries(cluster: Cluster) -> Iterator[PatchObject]:
     """Remove the role label from each stale primary, conditional on the pod's uid."""
     leader = cluster.observed.leader
-    for instance in former_primaries(cluster.observed):
+    for instance in stale_primaries(cluster.observed):
         yield PatchObject(
             reason=f"{leader.name if leader else 'another member'} is the primary, and {instance.name} is unreachable",
             kind="Pod",

@@ -1,7 +1,7 @@
 """Every reason for which pgherd recreates a database pod or restarts PostgreSQL.
 
 The planner takes its decisions and messages from here, and the page "When pods restart" is generated from this module.
-:mod:`pgherd.plan.disturbance` decides in which pass a restart may happen.
+:mod:`pgherd.plan.disturbance` decides in which pass a restart may transition.
 """
 
 from __future__ import annotations

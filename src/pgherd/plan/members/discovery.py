@@ -19,10 +19,10 @@ from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Manifest, Step
 
-_CURE = "revert it; it can only be changed while every cluster has at most one pod"
+_FIX = "revert it; it can only be changed while every cluster has at most one pod"
 
 
-def plan_place(cluster: Cluster) -> Iterator[Step]:
+def plan_discovery(cluster: Cluster) -> Iterator[Step]:
     """Raise ManifestError if these settings change for a cluster with several pods. Yields no steps."""
     current = cluster.observed.statefulset
     if current is None:
@@ -46,7 +46,7 @@ def moves(present: Manifest, desired: Manifest) -> list[Fault]:
         return []
     problem = "differs from the value in this cluster's running pods, so old and new pods would not find each other"
     return [
-        Fault(f"configuration.{option}", problem, _CURE)
+        Fault(f"configuration.{option}", problem, _FIX)
         for option in new_place
         # A setting that is missing on either side is not known to differ.
         if None not in (old_place[option], new_place[option]) and old_place[option] != new_place[option]

@@ -27,7 +27,7 @@ from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step, Wait
 
 DEFAULT_LOOP_WAIT = 10.0
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 LONG_AGO = datetime.fromtimestamp(0, UTC)
 
 
@@ -66,7 +66,7 @@ def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping
             continue  # it is being removed
         if instance.status is None:
             # It may be a new pod that already has the new values. Also, only its own Patroni can restart it.
-            yield Wait(reason=f"waiting for {member.name} to report whether it needs a restart", seconds=LOOK_AGAIN)
+            yield Wait(reason=f"waiting for {member.name} to report whether it needs a restart", seconds=RECHECK)
             return
         if not instance.status.pending_restart:
             continue  # already restarted; the cluster view is stale
@@ -83,7 +83,7 @@ def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping
             yield held
             return
         yield step
-        yield Wait(reason="members restart one after another", seconds=LOOK_AGAIN)
+        yield Wait(reason="members restart one after another", seconds=RECHECK)
         return
 
 
@@ -101,13 +101,13 @@ def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
 
 
 def _restart(cluster: Cluster, member: Member, instance: Instance) -> Step | Blocked:
-    sick = [
+    unhealthy = [
         instance.name
         for instance in cluster.observed.instances
         if instance.name != member.name and not instance.is_healthy
     ]
-    if sick:
-        return Blocked(f"restart PostgreSQL in {member.name}", f"{', '.join(sick)} is not healthy")
+    if unhealthy:
+        return Blocked(f"restart PostgreSQL in {member.name}", f"{', '.join(unhealthy)} is not healthy")
     return RestartMember(
         reason=restart_reason(member),
         member=member.name,

@@ -25,7 +25,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.windows import has_windows, held_until_window, may_interrupt, until_window
 
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 """Taint of a cordoned node."""
 
@@ -56,7 +56,7 @@ def plan_node_drain(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield held
         return
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
-    yield Wait(reason="the primary leaves its node", seconds=LOOK_AGAIN)
+    yield Wait(reason="the primary leaves its node", seconds=RECHECK)
 
 
 def moves_alone(cluster: Cluster, instance: Instance) -> bool:
@@ -76,8 +76,8 @@ def _why_it_stays(cluster: Cluster, subject: str) -> Blocked:
     if has_windows(cluster):
         return until_window(cluster, subject)
     name = cluster.observed.key.name
-    cure = f"add a replica, or accept a short outage: pgherd now {name}"
-    return Blocked(subject, f"it is the only member; {cure}")
+    fix = f"add a replica, or accept a short outage: pgherd now {name}"
+    return Blocked(subject, f"it is the only member; {fix}")
 
 
 def _has_no_other_place(cluster: Cluster) -> str:

@@ -39,12 +39,12 @@ def _changes(cluster: Cluster) -> Iterator[tuple[Instance, Changes]]:
     annotations = template["metadata"].get("annotations", {})
     desired = {key: value for key, value in annotations.items() if key not in WRITTEN_BY_OTHERS}
     current = cluster.observed.statefulset
-    former = set(fields(current.spec.template).get("metadata", {}).get("annotations") or {}) if current else set()
-    former -= WRITTEN_BY_OTHERS
+    previous = set(fields(current.spec.template).get("metadata", {}).get("annotations") or {}) if current else set()
+    previous -= WRITTEN_BY_OTHERS
     taken_over = current is not None and is_written(current, statefulset)
     for instance in cluster.observed.instances:
         changes: Changes = {key: value for key, value in desired.items() if instance.annotations.get(key) != value}
-        changes |= {key: None for key in former if key not in desired and key in instance.annotations}
+        changes |= {key: None for key in previous if key not in desired and key in instance.annotations}
         if taken_over and not instance.template:
             changes[TEMPLATE_DIGEST] = template_of(statefulset)
         if changes and not instance.terminating:

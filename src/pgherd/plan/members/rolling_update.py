@@ -33,8 +33,8 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import RecreatePod, Step, Switchover, Wait
 
-LOOK_AGAIN = 10.0
-GO_ON = Wait(reason="the rolling update continues when all members are healthy", seconds=LOOK_AGAIN)
+RECHECK = 10.0
+GO_ON = Wait(reason="the rolling update continues when all members are healthy", seconds=RECHECK)
 
 
 def plan_rolling_update(
@@ -43,7 +43,7 @@ def plan_rolling_update(
     """Recreate the next outdated pod, or report why not. ``being_written``: this pass changes the StatefulSet."""
     statefulset, current = cluster.statefulset, cluster.observed.statefulset
     if current is None or being_written or not is_written(current, statefulset):
-        yield Wait(reason="pods are recreated once the StatefulSet has the new template", seconds=LOOK_AGAIN)
+        yield Wait(reason="pods are recreated once the StatefulSet has the new template", seconds=RECHECK)
         return
     stale = [instance for instance in cluster.observed.instances if instance.name in outdated_pods]
     chosen = min(stale, key=_order)

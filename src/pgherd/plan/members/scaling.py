@@ -28,7 +28,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
 
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 STILL_THERE = "the last removed member is still terminating"
 
 
@@ -67,10 +67,10 @@ def plan_scale(cluster: Cluster) -> Scale:
         return _fall_asleep(cluster, current)
     if desired and wakes_alone(cluster):
         reason = "member 0 was the leader before hibernation, so it starts first"
-        return Scale(max(1, current), (Wait(reason=reason, seconds=LOOK_AGAIN),))
+        return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired >= current or desired == 0:
         replicas = members_with_data_first(cluster, current, desired)
-        waits = (Wait(reason="members with existing data start first", seconds=LOOK_AGAIN),)
+        waits = (Wait(reason="members with existing data start first", seconds=RECHECK),)
         return Scale(replicas, waits if replicas < desired else (), disturbs=desired < current)
     return _shrink(cluster, current, desired)
 
@@ -80,14 +80,14 @@ def _fall_asleep(cluster: Cluster, current: int) -> Scale:
     if current > 1:
         return _shrink(cluster, current, 1)
     if any(instance.ordinal for instance in cluster.observed.instances):
-        return Scale(current, (Wait(reason=STILL_THERE, seconds=LOOK_AGAIN),), disturbs=True)
+        return Scale(current, (Wait(reason=STILL_THERE, seconds=RECHECK),), disturbs=True)
     return Scale(0, disturbs=True)
 
 
 def _shrink(cluster: Cluster, current: int, desired: int) -> Scale:
     if obstacles := tuple(_before_shrinking(cluster, current, desired)):
         return Scale(current, obstacles, disturbs=any(isinstance(item, Switchover) for item in obstacles))
-    return Scale(current - 1, (Wait(reason="removing one member", seconds=LOOK_AGAIN),), disturbs=True)
+    return Scale(current - 1, (Wait(reason="removing one member", seconds=RECHECK),), disturbs=True)
 
 
 def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[Step | Blocked]:
@@ -95,24 +95,24 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     observed = cluster.observed
     leader = observed.leader
     if observed.statefulset is None:
-        yield Wait(reason="the StatefulSet is recreated before members are removed", seconds=LOOK_AGAIN)
+        yield Wait(reason="the StatefulSet is recreated before members are removed", seconds=RECHECK)
     elif any(instance.ordinal >= current for instance in observed.instances):
-        yield Wait(reason=STILL_THERE, seconds=LOOK_AGAIN)
+        yield Wait(reason=STILL_THERE, seconds=RECHECK)
     elif leader is None:
         yield Blocked(subject, "Patroni reports no leader")
-        yield Wait(reason="the leader is not known", seconds=LOOK_AGAIN)
+        yield Wait(reason="the leader is not known", seconds=RECHECK)
     elif not leader.is_healthy:
         yield Blocked(subject, f"the leader {leader.name} is not healthy")
-        yield Wait(reason="the leader is not healthy", seconds=LOOK_AGAIN)
+        yield Wait(reason="the leader is not healthy", seconds=RECHECK)
     elif not leader.leads_for_sure:
-        yield Blocked(subject, f"the leader {leader.name} does not answer", seconds=LOOK_AGAIN)
+        yield Blocked(subject, f"the leader {leader.name} does not answer", seconds=RECHECK)
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
-        yield Blocked(subject, why, seconds=LOOK_AGAIN)
+        yield Blocked(subject, why, seconds=RECHECK)
     elif leader.ordinal >= desired:
         yield from _hand_over(cluster, desired)
     elif reason := _is_needed(observed, current - 1, desired):
         yield Blocked(subject, reason)
-        yield Wait(reason="healthy copies are kept", seconds=LOOK_AGAIN)
+        yield Wait(reason="healthy copies are kept", seconds=RECHECK)
 
 
 def _needs_standby(observed: Observed) -> str:
@@ -131,8 +131,8 @@ def _is_needed(observed: Observed, last: int, desired: int) -> str:
     if last not in healthy or len(healthy) > desired:
         return ""
     name = observed.key.name
-    sick = ", ".join(f"{name}-{ordinal}" for ordinal in range(last) if ordinal not in healthy)
-    return f"scaling down would remove healthy member {name}-{last} while {sick} is unhealthy"
+    unhealthy = ", ".join(f"{name}-{ordinal}" for ordinal in range(last) if ordinal not in healthy)
+    return f"scaling down would remove healthy member {name}-{last} while {unhealthy} is unhealthy"
 
 
 def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
@@ -145,4 +145,4 @@ def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
     step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and is about to be removed", going)
     subject = f"switch over from {leader.name} to a member that stays"
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
-    yield Wait(reason="switching over to a member that stays", seconds=LOOK_AGAIN)
+    yield Wait(reason="switching over to a member that stays", seconds=RECHECK)

@@ -22,10 +22,10 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 from pgherd.plan.volumes.last_leader import why_not_start
-from pgherd.plan.volumes.stale_state import plan_forgotten_state
+from pgherd.plan.volumes.stale_state import plan_stale_state
 
-LOOK_AGAIN = 5.0
-LOOK_FOR_OBJECT = 10.0
+RECHECK = 5.0
+RECHECK_MISSING = 10.0
 NEW_TEMPLATE = "the new pod template"
 
 
@@ -34,24 +34,24 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     manifest = cluster.statefulset
     current = cluster.observed.statefulset
     if current is not None and current.metadata.deleting:
-        yield Wait(reason="the StatefulSet is being replaced", seconds=LOOK_AGAIN)
+        yield Wait(reason="the StatefulSet is being replaced", seconds=RECHECK)
         return
     renews = current is not None and is_new_template(current, manifest)
     held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if renews else None
     if current is not None and (field := immutable_difference(current, manifest)):
         yield from (held,) if held else _replace(current, field)
         return
-    if first := tuple(plan_forgotten_state(cluster)):
+    if first := tuple(plan_stale_state(cluster)):
         yield from first
         return
-    nobody = current is None or not current.spec.replicas
-    if nobody and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
+    is_stopped = current is None or not current.spec.replicas
+    if is_stopped and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
         yield Blocked("the start of the members", reason, alarm=True)
         return
     yield from plan_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.observed.named.missing:
-        yield Wait(reason="waiting for the missing object", seconds=LOOK_FOR_OBJECT)
+        yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)
     for step in _write(cluster, current, manifest):
         yield held or replace(step, changes_template=renews)
     yield from scale.items
@@ -73,7 +73,7 @@ def _replace(current: StatefulSet, field: str) -> Iterator[Step]:
         propagation="Orphan",
         leaves="its pods",
     )
-    yield Wait(reason="the StatefulSet is being replaced", seconds=LOOK_AGAIN)
+    yield Wait(reason="the StatefulSet is being replaced", seconds=RECHECK)
 
 
 def _write(cluster: Cluster, current: StatefulSet | None, manifest: Manifest) -> Iterator[Apply]:

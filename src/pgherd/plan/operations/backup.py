@@ -17,7 +17,7 @@ from pgherd.plan.operations.progress import Progress, failed, pending, running, 
 from pgherd.plan.operations.steps import RequestBackup
 
 NAME = "base backup"
-HEARD_WITHIN = timedelta(seconds=30)
+ACKNOWLEDGED_WITHIN = timedelta(seconds=30)
 """Delay before a request is repeated.
 
 Patroni publishes member state every ``loop_wait`` seconds, and pods of earlier releases ignore the request id and would
@@ -55,7 +55,7 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     if instance is None or not instance.is_healthy:
         return failed(f"{name} is no longer running")
     # The operator may have crashed before it sent the request.
-    is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > HEARD_WITHIN
+    is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > ACKNOWLEDGED_WITHIN
     again = (_request(operation, instance),) if is_late and not archive.wanted else ()
     progress = f": {archive.progress}" if archive.progress else ""
     return running(f"{name} is taking a full base backup{progress}", None, *again)

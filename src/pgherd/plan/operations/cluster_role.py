@@ -31,13 +31,13 @@ def demote(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return _change(cluster, operation, MemberRole.STANDBY_LEADER)
 
 
-def _change(cluster: Cluster, operation: PostgresOperation, wanted: MemberRole) -> Progress:
+def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole) -> Progress:
     patroni, leader = cluster.observed.patroni, cluster.observed.leader
     if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown):
         return pending("Patroni is unreachable")
     follows = bool(patroni.dynamic.get(SECTION))
-    if follows == (wanted is MemberRole.STANDBY_LEADER):
-        if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is wanted:
+    if follows == (desired is MemberRole.STANDBY_LEADER):
+        if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is desired:
             return succeeded(f"{leader.name} {'follows its source' if follows else 'accepts writes'}")
         return running("Patroni changes the role of the cluster")
     # A standby section that was never in the manifest was added by hand. The user now asks to remove it.

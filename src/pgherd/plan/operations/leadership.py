@@ -81,10 +81,10 @@ def _again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep)
     leader = cluster.observed.leader
     if leader is None:
         return None
-    former, candidate = begun.before["leader"], begun.before["candidate"]
+    previous, candidate = begun.before["leader"], begun.before["candidate"]
     return Switchover(
         reason=_reason(operation),
-        leader=former,
+        leader=previous,
         candidate=candidate,
         address=leader.address,
         candidate_address=cluster.observed.address_of(candidate),
@@ -97,7 +97,7 @@ def _reason(operation: PostgresOperation) -> str:
 
 def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Progress:
     """Evaluate a started leader change. ``again`` is the step to repeat while nothing has changed."""
-    former, candidate = begun.before.get("leader", ""), begun.before.get("candidate", "")
+    previous, candidate = begun.before.get("leader", ""), begun.before.get("candidate", "")
     leader = cluster.observed.leader
     if leader is not None and leader.name == candidate:
         return (
@@ -105,7 +105,7 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
             if leader.is_healthy
             else running(f"{candidate} is starting as leader")
         )
-    if leader is not None and leader.name != former:
+    if leader is not None and leader.name != previous:
         return failed(f"{leader.name} is now the leader, not {candidate}")
     if cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > DECIDED_WITHIN:
         return failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")

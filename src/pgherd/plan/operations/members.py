@@ -38,9 +38,9 @@ def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _begin_restart(cluster: Cluster, operation: PostgresOperation, instance: Instance) -> Progress:
-    sick = [other.name for other in cluster.observed.instances if other is not instance and not other.is_healthy]
-    if sick:
-        message = f"{instance.name} restarts when {', '.join(sick)} is healthy"
+    unhealthy = [other.name for other in cluster.observed.instances if other is not instance and not other.is_healthy]
+    if unhealthy:
+        message = f"{instance.name} restarts when {', '.join(unhealthy)} is healthy"
         return running(message) if operation.status.steps else pending(message)
     if not instance.started_at:
         return pending(f"{instance.name} does not report PostgreSQL's start time")

@@ -38,8 +38,8 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed("the only member has no replica to copy from. To fix: set spec.numberOfInstances to 2 first")
     if kept := kept_already(cluster, "upgrade"):
         return failed(kept)
-    chosen = min(left, key=lambda instance: _turn(operation, instance))
-    if waits := _unready(cluster, chosen) or _former_template(cluster):
+    chosen = min(left, key=lambda instance: _order(operation, instance))
+    if waits := _unready(cluster, chosen) or _outdated_template(cluster):
         return wait(waits)
     reason = f"requested by PostgresOperation {operation.metadata.name}"
     if chosen.is_leader:
@@ -48,7 +48,7 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return running(f"{chosen.name} gets a new volume and copies the data", step, *_renew(cluster, chosen, reason))
 
 
-def _turn(operation: PostgresOperation, instance: Instance) -> tuple[bool, bool, int]:
+def _order(operation: PostgresOperation, instance: Instance) -> tuple[bool, bool, int]:
     """Sort key. A member whose earlier move is incomplete goes first, because the others wait for it."""
     is_copying = operation.step(_move_of(instance)) is not None and not instance.is_healthy
     return instance.is_leader, not is_copying, instance.ordinal
@@ -63,10 +63,10 @@ def _claim(cluster: Cluster, instance: Instance) -> PersistentVolumeClaim | None
 
 
 def _differs(cluster: Cluster, claim: PersistentVolumeClaim | None) -> bool:
-    return claim is not None and (claim.metadata.deleting or _is_former(cluster, claim.spec))
+    return claim is not None and (claim.metadata.deleting or _must_move(cluster, claim.spec))
 
 
-def _is_former(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
+def _must_move(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
     """True if the claim has the wrong storage class or is too large.
 
     If the manifest sets no class, any class matches. A claim that is too small is resized instead.
@@ -77,12 +77,12 @@ def _is_former(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
     return other_class or parse(spec.storage or "0") > largest
 
 
-def _former_template(cluster: Cluster) -> str:
+def _outdated_template(cluster: Cluster) -> str:
     """Return a reason to wait while the StatefulSet would recreate the old kind of volume; otherwise empty."""
     statefulset = cluster.observed.statefulset
     if statefulset is not None:
         templates = msgspec.json.decode(statefulset.spec.volume_claim_templates, type=list[PersistentVolumeClaim])
-        if not any(_is_former(cluster, template.spec) for template in templates):
+        if not any(_must_move(cluster, template.spec) for template in templates):
             return ""
     return "the StatefulSet does not have the new volume template yet"
 

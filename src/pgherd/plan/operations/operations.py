@@ -22,7 +22,7 @@ from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
 from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.move import move
-from pgherd.plan.operations.progress import LOOK_AGAIN, Progress, failed, pending
+from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import confirm, revert
 from pgherd.plan.operations.rotate import rotate
@@ -72,7 +72,7 @@ def plan_operations(cluster: Cluster, queue: Queue) -> Iterator[Step]:
     present = None
     for operation, progress in queue.of(cluster):
         if present is not None and progress.phase is not Phase.FAILED:
-            progress = pending(f"waits for {present.metadata.name}", look_again=False)
+            progress = pending(f"waits for {present.metadata.name}", recheck=False)
         elif progress.phase is Phase.RUNNING:
             present = operation
         yield from _carry_out(cluster, operation, progress)
@@ -110,7 +110,7 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if action is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(ACTIONS)}")
     if operation.status.phase != Phase.RUNNING and spec.approved is False:
-        progress = pending("waits for approval: set spec.approved to true", look_again=False)
+        progress = pending("waits for approval: set spec.approved to true", recheck=False)
     else:
         progress = action(cluster, operation)
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):
@@ -147,8 +147,8 @@ def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progres
         for step in progress.act
     )
     yield from (*acts, *writes) if progress.harmless else (*writes, *acts)
-    if progress.phase in (Phase.RUNNING, Phase.PENDING) and progress.look_again:
-        yield Wait(reason=f"PostgresOperation {metadata.name}: {progress.message}", seconds=LOOK_AGAIN)
+    if progress.phase in (Phase.RUNNING, Phase.PENDING) and progress.recheck:
+        yield Wait(reason=f"PostgresOperation {metadata.name}: {progress.message}", seconds=RECHECK)
 
 
 def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> dict[str, Any]:

@@ -16,8 +16,8 @@ from pgherd.plan.steps import PatchDynamicConfiguration, Step
 
 FIRST_CHECK, FIRST = "check before the former data go", "-first"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
-LOOKING = "running preflight checks"
-HEARD_WITHIN = timedelta(seconds=30)
+CHECKING = "running preflight checks"
+ACKNOWLEDGED_WITHIN = timedelta(seconds=30)
 """The request is repeated if the member has not acknowledged it within this time."""
 ASKED_AGAIN_AFTER = timedelta(minutes=10)
 """The request is also repeated after this long without a new report. That does not affect a running job."""
@@ -36,7 +36,7 @@ def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> S
         members=len(cluster.observed.instances),
         operation=operation.metadata.name,
         only_check=only_checks(operation),
-        way_back=arguments.get("wayBack") != "false",
+        rollback=arguments.get("wayBack") != "false",
         logical=is_logical(operation),
     )
 
@@ -53,7 +53,7 @@ def said(report: UpgradeReport | None) -> str:
 def asked_again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Iterator[Step]:
     """Repeat the request if the member has not acknowledged it or has stopped reporting."""
     leader, report = cluster.observed.leader, report_on(cluster, operation)
-    patience = HEARD_WITHIN if report is None else ASKED_AGAIN_AFTER
+    patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
     if (
         silence(cluster, begun, report) > patience
         and leader is not None
@@ -85,7 +85,7 @@ def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) 
 def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
     """Return an error if the member that runs the job is no longer the leader; otherwise empty."""
     leader, member = cluster.observed.leader, begun.before.get("member", "")
-    if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= HEARD_WITHIN:
+    if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= ACKNOWLEDGED_WITHIN:
         return ""
     return f"{member} is no longer the leader; nothing has changed"
 

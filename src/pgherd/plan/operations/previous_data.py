@@ -10,12 +10,12 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.steps import ForgetFormerData
 
 
-def way_back(cluster: Cluster) -> str:
+def rollback_hint(cluster: Cluster) -> str:
     """Describe how an upgrade can be rolled back."""
     for instance in cluster.observed.instances:
-        if (former := former_data(instance)) is not None:
+        if (previous := former_data(instance)) is not None:
             return (
-                f"{instance.name} keeps the data of PostgreSQL {former.version}: pgherd upgrade "
+                f"{instance.name} keeps the data of PostgreSQL {previous.version}: pgherd upgrade "
                 f"{cluster.observed.key.name} --back rolls back to it, --confirm deletes it"
             )
     return "no member keeps the previous data, so a rollback requires a restore from the archive"
@@ -27,23 +27,23 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
     ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
     """
     for instance in cluster.observed.instances:
-        former = former_data(instance)
-        if former is not None and not (newer_only and _is_older(cluster, former.version)):
-            cure = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
-            return f"{instance.name} keeps previous data. To fix: {cure}"
+        previous = former_data(instance)
+        if previous is not None and not (newer_only and _is_older(cluster, previous.version)):
+            fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
+            return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""
 
 
 def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFormerData]:
     """Delete the previous data on all running members."""
     for instance in cluster.observed.instances:
-        if instance.running and (former := former_data(instance)) is not None:
+        if instance.running and (previous := former_data(instance)) is not None:
             yield ForgetFormerData(
                 reason=f"requested by PostgresOperation {operation.metadata.name}",
                 namespace=cluster.observed.key.namespace,
                 member=instance.name,
                 uid=instance.uid,
-                version=former.version,
+                version=previous.version,
             )
 
 

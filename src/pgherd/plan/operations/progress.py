@@ -14,7 +14,7 @@ from pgherd.api.operation import Phase
 from pgherd.facts.operations import OperationStep
 from pgherd.plan.steps import Step
 
-LOOK_AGAIN = 5.0
+RECHECK = 5.0
 """Seconds between checks of an operation. Changes in Patroni's state trigger no events."""
 
 
@@ -31,12 +31,12 @@ class Progress:
     steps: tuple[OperationStep, ...] = ()
     act: tuple[Step, ...] = ()
     harmless: bool = False
-    look_again: bool = True
+    recheck: bool = True
 
 
-def pending(message: str, *, look_again: bool = True) -> Progress:
+def pending(message: str, *, recheck: bool = True) -> Progress:
     """The operation cannot start yet. Later operations may overtake it."""
-    return Progress(Phase.PENDING, message, look_again=look_again)
+    return Progress(Phase.PENDING, message, recheck=recheck)
 
 
 def running(message: str, step: OperationStep | None = None, *act: Step) -> Progress:

@@ -44,8 +44,8 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
         # The pod that had the report has been recreated.
         return _follow(cluster, operation, "done", "the cluster runs on the restored data")
     if report is None or report.phase == "check":
-        if former := lost_the_lead(cluster, begun):
-            return failed(former)
+        if error := lost_the_lead(cluster, begun):
+            return failed(error)
         again = asked_again(cluster, operation, begun)
         return running(said(report) or "searching the archive for the recovery target", None, *again)
     if report.phase == "failed":

@@ -13,7 +13,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import former_data, upgrade_report
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.pod_job import ASKED_AGAIN_AFTER, FIRST, HEARD_WITHIN, age, report_on, said, silence
+from pgherd.plan.operations.pod_job import ACKNOWLEDGED_WITHIN, ASKED_AGAIN_AFTER, FIRST, age, report_on, said, silence
 from pgherd.plan.operations.progress import Progress, failed, running, succeeded
 from pgherd.plan.operations.rollback import name_data
 from pgherd.plan.operations.steps import StartUpgrade
@@ -48,7 +48,7 @@ def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationS
         act = [
             _start(cluster, operation, member, only_check=True)
             for member in _reachable(cluster)
-            if asked[member.name] is None and age(cluster, finding) > HEARD_WITHIN
+            if asked[member.name] is None and age(cluster, finding) > ACKNOWLEDGED_WITHIN
         ]
         return running("finding the member with the newest WAL", None, *act)
     name, best = max(told.items(), key=lambda entry: entry[1].wal)
@@ -68,30 +68,28 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
     if report is None or report.phase == "check":
         if report is None and age(cluster, begun) > ANSWERS_WITHIN:
             return failed(_beside(cluster, operation, f"{name} does not answer"))
-        patience = HEARD_WITHIN if report is None else ASKED_AGAIN_AFTER
+        patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
         again = member is not None and silence(cluster, begun, report) > patience
         act = (_start(cluster, operation, member, only_check=False),) if member is not None and again else ()
         return running(said(report) or f"{name} is searching the archive for the recovery target", None, *act)
     if report.phase == "failed":
         return failed(report.message)
     if (leader := cluster.observed.leader) is not None and leader.is_healthy:
-        cure = (
-            f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
-        )
-        return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {cure}")
-    former = former_data(member) if member is not None else None
-    if former is None:
+        fix = f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
+        return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {fix}")
+    previous = former_data(member) if member is not None else None
+    if previous is None:
         return running(report.message)
-    before = {**begun.before, "version": former.version, "identifier": former.identifier}
+    before = {**begun.before, "version": previous.version, "identifier": previous.identifier}
     step = OperationStep(name=TAKE_OVER, before=before)
-    return running(report.message, step, name_data(cluster, operation, former.version, former.identifier))
+    return running(report.message, step, name_data(cluster, operation, previous.version, previous.identifier))
 
 
 def _take_over(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
     """Switch to the restored data. The member reports it as its previous data until the swap is done."""
     member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
-    former = next((former_data(one) for one in cluster.observed.instances if one.name == member), None)
-    if former is not None and former.identifier == identifier:
+    previous = next((former_data(one) for one in cluster.observed.instances if one.name == member), None)
+    if previous is not None and previous.identifier == identifier:
         again = name_data(cluster, operation, taking.before["version"], identifier)
         return running(f"{member} is switching to the restored data", None, again)
     if leader is None or not leader.is_healthy:

@@ -33,18 +33,18 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
         kept = _keeper(cluster)
         if kept is None or kept[1].spare == "true":
             return failed("no member keeps previous data; restore from the archive instead")
-        instance, former = kept
+        instance, previous = kept
         # Without a leader, the member may be unhealthy only because it waits for data that was lost.
         if not instance.is_healthy and cluster.observed.leader is not None:
             return pending(f"{instance.name}, which keeps the previous data, is not healthy")
-        if former.catch_up:
+        if previous.catch_up:
             return pending(f"the previous data in {instance.name} is catching up with recent writes")
-        before = {"member": instance.name, "version": former.version, "identifier": former.identifier}
-        if former.follow and instance.is_leader:
+        before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
+        if previous.follow and instance.is_leader:
             before["follow"] = "true"
         step = OperationStep(name=RETURN, before=before)
         return running(
-            f"{instance.name} is rolling back to its previous data, PostgreSQL {former.version}",
+            f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}",
             step,
             *_return(cluster, operation, instance, step),
         )
@@ -85,7 +85,7 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _keeper(cluster: Cluster) -> tuple[Instance, FormerData] | None:
     pairs = ((instance, former_data(instance)) for instance in cluster.observed.instances)
-    kept = [(instance, former) for instance, former in pairs if former is not None]
+    kept = [(instance, previous) for instance, previous in pairs if previous is not None]
     return min(kept, key=lambda pair: pair[1].spare == "true", default=None)
 
 

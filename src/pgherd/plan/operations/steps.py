@@ -135,7 +135,7 @@ class StartUpgrade(_PodStep):
     members: int
     operation: str
     only_check: bool = False
-    way_back: bool = True
+    rollback: bool = True
     moment: str = ""
     logical: bool = False
     no_server: bool = False

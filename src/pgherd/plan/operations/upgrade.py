@@ -26,9 +26,9 @@ from pgherd.plan.operations.cutover import exchange_data, given_up, is_logical, 
 from pgherd.plan.operations.pod_job import (
     ASKED_AGAIN_AFTER,
     CHECK,
+    CHECKING,
     FIRST,
     FIRST_CHECK,
-    LOOKING,
     MEMBERS,
     UPGRADE,
     age,
@@ -41,7 +41,7 @@ from pgherd.plan.operations.pod_job import (
     said,
     start,
 )
-from pgherd.plan.operations.previous_data import forget, kept_already, way_back
+from pgherd.plan.operations.previous_data import forget, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReadUpgrade
 from pgherd.plan.operations.version import (
@@ -85,7 +85,7 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if begun is None:
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and version is None:
-                return pending(f"waits until spec.postgresql.version is {target}", look_again=False)
+                return pending(f"waits until spec.postgresql.version is {target}", recheck=False)
             return failed("spec.postgresql.version no longer requests this version")
         return _begin(cluster, operation, only_check=only_check)
     if is_logical(operation) and version is None and not only_check and report and report.phase in ("check", "ready"):
@@ -95,11 +95,11 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
         report = UpgradeReport(
             operation=operation.metadata.name, phase="done", message=f"PostgreSQL {target} is running"
         )
-    if (report is None or report.phase in ("check", "ready")) and (former := lost_the_lead(cluster, begun)):
+    if (report is None or report.phase in ("check", "ready")) and (error := lost_the_lead(cluster, begun)):
         # An in-place upgrade is retried on the new primary. A logical one is not, because the retry would be in place.
-        return _refused(cluster, operation, former) if is_logical(operation) else failed(former)
+        return _refused(cluster, operation, error) if is_logical(operation) else failed(error)
     if report is None or report.phase == "check":
-        return running(said(report) or LOOKING, None, *asked_again(cluster, operation, begun))
+        return running(said(report) or CHECKING, None, *asked_again(cluster, operation, begun))
     if report.phase == "failed":
         return _refused(cluster, operation, report.message)
     if report.phase == "ready":
@@ -115,21 +115,21 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
     if runs and target == int(runs):
         return succeeded(f"PostgreSQL {runs} is already running")
     if runs and target < int(runs):
-        cure = f"after an upgrade, pgherd upgrade {cluster.observed.key.name} --back rolls back to the previous version"
-        return failed(f"PostgreSQL {runs} is running and cannot be downgraded. To fix: {cure}")
+        fix = f"after an upgrade, pgherd upgrade {cluster.observed.key.name} --back rolls back to the previous version"
+        return failed(f"PostgreSQL {runs} is running and cannot be downgraded. To fix: {fix}")
     if cluster.context.is_standby:
         return failed("a standby cluster cannot be upgraded; upgrade its source, then recreate the standby")
     leader, patroni = cluster.observed.leader, cluster.observed.patroni
     if leader is None or not leader.is_healthy or not isinstance(patroni, PatroniCluster):
         return pending("there is no healthy primary")
     if leader.member is not None and leader.member.role is MemberRole.STANDBY_LEADER:
-        return pending("the cluster is a standby until it is promoted", look_again=False)
+        return pending("the cluster is a standby until it is promoted", recheck=False)
     if not only_check and (kept := kept_already(cluster, "upgrade", newer_only=True)):
-        return pending(kept, look_again=False)
+        return pending(kept, recheck=False)
     waits = not only_check and not is_logical(operation)
     held = held_until_window(cluster, "upgrade", "the upgrade") if waits else None
     if held is not None:
-        return pending(held.because, look_again=False)
+        return pending(held.because, recheck=False)
     behind = [
         instance.name
         for instance in cluster.observed.instances
@@ -144,7 +144,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
 
 def _check(cluster: Cluster, operation: PostgresOperation, leader: Instance, name: str) -> Progress:
     step = OperationStep(name=name, before={"member": leader.name})
-    return running(LOOKING, step, start(cluster, operation, leader))
+    return running(CHECKING, step, start(cluster, operation, leader))
 
 
 def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> Progress:
@@ -161,10 +161,10 @@ def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader
     begun, report = operation.step(FIRST_CHECK), report_on(cluster, check)
     if begun is None:
         return _check(cluster, check, leader, FIRST_CHECK)
-    if (report is None or report.phase == "check") and (former := lost_the_lead(cluster, begun)):
-        return failed(former)
+    if (report is None or report.phase == "check") and (error := lost_the_lead(cluster, begun)):
+        return failed(error)
     if report is None or report.phase == "check":
-        return running(said(report) or LOOKING, None, *asked_again(cluster, check, begun))
+        return running(said(report) or CHECKING, None, *asked_again(cluster, check, begun))
     if report.phase == "failed":
         return _refused(cluster, operation, report.message)
     return running("deleting the data from before the last upgrade", None, *forget(cluster, operation))
@@ -197,7 +197,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
     if report.phase != "done":
         return running(f"PostgreSQL {target} is running; statistics and extensions follow")
-    message = f"{report.message}; {way_back(cluster)}"
+    message = f"{report.message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return Progress(Phase.SUCCEEDED, message, act=(mark,), harmless=True)

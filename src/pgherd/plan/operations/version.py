@@ -24,7 +24,7 @@ FAILED_AT, SUCCEEDED_AT = "last-major-upgrade-failure", "last-major-upgrade-succ
 """Annotations of the resource (spec lifecycle 0.4)."""
 FAILED, SUCCEEDED = f"note {FAILED_AT}", f"note {SUCCEEDED_AT}"
 """Descriptions of the steps that write these annotations."""
-FORMER_DATA_KEPT_FOR = timedelta(days=7)
+ROLLBACK_PERIOD = timedelta(days=7)
 
 
 def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -60,8 +60,8 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 def _no_operations(cluster: Cluster) -> str:
     if reason := cluster.observed.unread.get(KIND):
-        cure = f"grant the operator the rules of its chart for {GROUP}"
-        return f"an upgrade needs a {KIND}, and the operator may not list these: {reason}. To fix: {cure}"
+        fix = f"grant the operator the rules of its chart for {GROUP}"
+        return f"an upgrade needs a {KIND}, and the operator may not list these: {reason}. To fix: {fix}"
     return f"an upgrade needs the kind {KIND}. To fix: pgherd crd | kubectl apply --server-side -f -"
 
 
@@ -69,17 +69,17 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     """Confirm an upgrade when its rollback period has expired. A restore is confirmed only by the user."""
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
-    former = filter(None, map(former_data, cluster.observed.instances))
-    kept = any(data.version != cluster.context.server_version for data in former)
+    previous = filter(None, map(former_data, cluster.observed.instances))
+    kept = any(data.version != cluster.context.server_version for data in previous)
     if not kept or not upgraded or operations is None:
         return
     # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.
     changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]
     last = max([upgraded, *(one.status.completion_time or "" for one in changes)])
-    if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > FORMER_DATA_KEPT_FOR:
+    if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > ROLLBACK_PERIOD:
         name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
         if name not in {operation.metadata.name for operation in operations}:
-            reason = f"the upgrade was {FORMER_DATA_KEPT_FOR.days} days ago and was not rolled back"
+            reason = f"the upgrade was {ROLLBACK_PERIOD.days} days ago and was not rolled back"
             yield CreateOperation(reason=reason, manifest=_manifest(cluster, name, "Confirm", {}))
 
 
@@ -136,8 +136,8 @@ def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) 
 
 
 def _is_for(operation: PostgresOperation, version: str) -> bool:
-    wanted = operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
-    return wanted and not only_checks(operation) and not operation.is_finished
+    desired = operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
+    return desired and not only_checks(operation) and not operation.is_finished
 
 
 def _has_begun(operation: PostgresOperation) -> bool:

@@ -15,7 +15,7 @@ from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step
-from pgherd.plan.volumes.growth import GIBIBYTE, Size, wanted_size
+from pgherd.plan.volumes.growth import GIBIBYTE, Size, desired_size
 
 
 def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -31,40 +31,40 @@ def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
         name: parse(claim.capacity if claim.cannot_grow else claim.spec.storage) // GIBIBYTE
         for name, claim in claims.items()
     }
-    wanted = wanted_size(cluster, sizes)
+    desired = desired_size(cluster, sizes)
     for claim in claims.values():
         requested = parse(claim.spec.storage) // GIBIBYTE
-        if wanted.gibibytes > requested:
-            yield _resize(claim, wanted, "grow")
-        elif wanted.gibibytes < requested:
-            yield _lower(cluster, claim, wanted)
+        if desired.gibibytes > requested:
+            yield _resize(claim, desired, "grow")
+        elif desired.gibibytes < requested:
+            yield _lower(cluster, claim, desired)
 
 
-def _resize(claim: PersistentVolumeClaim, wanted: Size, what: str) -> PatchObject:
+def _resize(claim: PersistentVolumeClaim, desired: Size, what: str) -> PatchObject:
     return PatchObject(
-        reason=wanted.reason,
+        reason=desired.reason,
         kind="PersistentVolumeClaim",
         namespace=claim.metadata.namespace,
         name=claim.metadata.name,
-        patch={"spec": {"resources": {"requests": {"storage": wanted.text}}}},
-        what=f"{what} from {claim.spec.storage} to {wanted.text}",
+        patch={"spec": {"resources": {"requests": {"storage": desired.text}}}},
+        what=f"{what} from {claim.spec.storage} to {desired.text}",
         resource_version=claim.metadata.resource_version,
     )
 
 
-def _lower(cluster: Cluster, claim: PersistentVolumeClaim, wanted: Size) -> PatchObject | Blocked:
+def _lower(cluster: Cluster, claim: PersistentVolumeClaim, desired: Size) -> PatchObject | Blocked:
     requested, present = claim.spec.storage, claim.capacity
-    if parse(present) < parse(wanted.text):
-        return _resize(claim, wanted, "lower the unfulfilled request")
+    if parse(present) < parse(desired.text):
+        return _resize(claim, desired, "lower the unfulfilled request")
     name = f"PersistentVolumeClaim/{claim.metadata.name}"
     if parse(present) < parse(requested):
         least = f"{parse(present) // GIBIBYTE + 1}Gi"
         return Blocked(
-            f"lower the request of {name} from {requested} to {wanted.text}",
+            f"lower the request of {name} from {requested} to {desired.text}",
             f"the request must exceed the current capacity ({present}). To fix: set spec.volume.size to {least}",
         )
     return Blocked(
-        f"shrink {name} from {requested} to {wanted.text}",
+        f"shrink {name} from {requested} to {desired.text}",
         f"Kubernetes cannot shrink a volume. To fix: pgherd move {cluster.observed.key.name} copies the data to "
         "new ones; or set spec.volume.size back",
     )

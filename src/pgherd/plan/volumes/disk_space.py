@@ -20,7 +20,7 @@ SHARED_FILLED = 95
 """Threshold in percent for shared disks, which are usually fuller than dedicated volumes."""
 
 
-def room_conditions(observed: Observed) -> Sequence[DerivedCondition]:
+def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     """Return the DiskSpace condition; none if no member reports its usage."""
     said = {instance.name: data_volume(instance.member) for instance in observed.instances}
     volumes = {name: volume for name, volume in said.items() if volume is not None}
@@ -54,10 +54,10 @@ def why_read_only(observed: Observed, leader: Instance) -> str:
     """Explain why the leader is read-only and how to fix it."""
     volume = data_volume(leader.member)
     if volume is not None and is_shared(observed, leader.name, volume):
-        full, cure = "the disk that its volume shares with others is nearly full", "free space on that disk"
+        full, fix = "the disk that its volume shares with others is nearly full", "free space on that disk"
     else:
-        full, cure = "its volume is nearly full", "increase spec.volume.size"
-    return f"{full}. To fix: {cure}; or delete data in a transaction started with BEGIN READ WRITE"
+        full, fix = "its volume is nearly full", "increase spec.volume.size"
+    return f"{full}. To fix: {fix}; or delete data in a transaction started with BEGIN READ WRITE"
 
 
 def _is_filling(volume: DataVolume, *, shared: bool) -> bool:

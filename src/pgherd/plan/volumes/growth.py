@@ -35,7 +35,7 @@ class Size:
     reason: str
 
 
-def wanted_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
+def desired_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
     """Return the size that all claims should request. ``sizes`` has their current GiB by name."""
     volume = cluster.postgresql.spec.volume
     declared = Size(parse(volume.size) // GIBIBYTE, volume.size, f"spec.volume.size is {volume.size}")

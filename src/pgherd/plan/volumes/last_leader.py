@@ -26,7 +26,7 @@ from pgherd.plan.volumes.kept_data import is_initialized
 
 LED = "pgherd.io/led"
 """Annotation on the leader's claim at deletion. Its value is the timeline, and the highest one wins."""
-LOOK_AGAIN = 10.0
+RECHECK = 10.0
 
 
 def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:
@@ -49,7 +49,7 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
         step = hand_over(observed, patroni, reason, others)
         if isinstance(step, Switchover):
             yield step
-            yield Wait(reason="switching over to member 0 first", seconds=LOOK_AGAIN)
+            yield Wait(reason="switching over to member 0 first", seconds=RECHECK)
 
 
 def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:

@@ -18,13 +18,13 @@ from datetime import datetime, timedelta
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
-from pgherd.plan.volumes.growth import ADJUSTED, Size, claim_sizes, wanted_size
+from pgherd.plan.volumes.growth import ADJUSTED, Size, claim_sizes, desired_size
 
 ASKED = "pgherd.io/volume-asked"
 """Annotation on a claim while AWS modifies its volume: the time at which this was observed."""
 LATER = "later"
 """Suffix of that annotation while AWS accepts no changes."""
-LOOK_AGAIN, LOOK_LATER = timedelta(seconds=30), timedelta(minutes=10)
+RECHECK, RECHECK_LATER = timedelta(seconds=30), timedelta(minutes=10)
 OPTIMIZES = "AWS is still optimizing it after its last change, or has changed it four times in 24 hours"
 LEAST_IOPS, LEAST_THROUGHPUT = 3000, 125
 """Lower values in a manifest are ignored (spec api 2.5.2)."""
@@ -75,7 +75,7 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
     if mode not in ("ebs", "mixed"):
         return
     sizes = claim_sizes(cluster)
-    size = wanted_size(cluster, sizes)
+    size = desired_size(cluster, sizes)
     for instance in cluster.observed.instances:
         name = f"pgdata-{instance.name}"
         claim = cluster.observed.claims.get(name)
@@ -85,7 +85,7 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
         if wish is None or claim.metadata.annotations.get(ADJUSTED) == str(wish):
             continue
         asked, _, later = claim.metadata.annotations.get(ASKED, "").partition(" ")
-        if (seconds := _patience(asked, cluster.now, LOOK_LATER if later else LOOK_AGAIN)) > 0:
+        if (seconds := _patience(asked, cluster.now, RECHECK_LATER if later else RECHECK)) > 0:
             if later:
                 yield Blocked(f"adjust the volume of PersistentVolumeClaim/{name} ({wish})", OPTIMIZES)
             yield Wait(reason=f"AWS is modifying the volume of {name}", seconds=seconds)

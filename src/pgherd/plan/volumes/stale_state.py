@@ -17,12 +17,12 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import ForgetState, Step, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
-LOOK_AGAIN = 5.0
+RECHECK = 5.0
 _KINDS = ("ConfigMap", "Endpoints")
 _PARTS = ("-config", "-failover", "-leader", "-sync")
 
 
-def plan_forgotten_state(cluster: Cluster) -> Iterator[Step]:
+def plan_stale_state(cluster: Cluster) -> Iterator[Step]:
     """Delete stale state. This must run before the StatefulSet is created."""
     observed, name = cluster.observed, cluster.observed.key.name
     left = [(kind, view) for kind in _KINDS for part in _PARTS if (view := observed.child(kind, f"{name}{part}"))]
@@ -44,7 +44,7 @@ def plan_forgotten_state(cluster: Cluster) -> Iterator[Step]:
             namespace=observed.key.namespace,
             objects=tuple((kind, view.metadata.name, view.metadata.uid) for kind, view in left),
         )
-    yield Wait(reason="deleting the remains of an earlier cluster with this name", seconds=LOOK_AGAIN)
+    yield Wait(reason="deleting the remains of an earlier cluster with this name", seconds=RECHECK)
 
 
 def _is_older(cluster: Cluster, view: View) -> bool:

@@ -9,7 +9,7 @@ from pgherd.inspection.look_ahead import look_ahead
 from pgherd.inspection.overview import find
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.plan.deletion.preview import deletion_outlook
+from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.ui.visit import Page, Visit, go_to
 
 
@@ -34,7 +34,7 @@ async def delete(visit: Visit) -> Page:
                 await visit.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": confirmation}})
             await visit.kube.delete(POSTGRESQLS.at(*key), Preconditions(uid=resource["metadata"]["uid"]))
             return go_to("/")
-    outlook = deletion_outlook(ahead.planned.observed, ahead.config, datetime.now(UTC))
+    outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}
     status = 422 if mistyped else 200
     return Page("deletion.html", {**content, "mistyped": mistyped, "offers": await visit.offers()}, key, status)
