@@ -29,7 +29,6 @@ import msgspec
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.controllers.planning import require_usable
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
 from pgherd.desired.pods.service_account import desired_shared
@@ -48,6 +47,7 @@ from pgherd.plan.context import build_context
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
+from pgherd.planning.passes import require_usable
 from pgherd.postgres.passwords import draw_password
 
 ROOT = Path(__file__).parent.parent

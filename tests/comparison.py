@@ -20,7 +20,7 @@ import yaml
 
 from attached import READ, WRITE, Attached
 from clusters import Cluster, manifest
-from pgherd.inspection.sending import without_emptied
+from pgherd.client.manifests.apply import without_emptied
 from pgherd.plan.steps import Impact
 from platforms import Platform, eventually
 

@@ -25,7 +25,7 @@ from api_client import Api, ApiRefusal, eventually
 from invariants import Invariants
 from operator_account import Granted, render
 from pgherd.api.crd import crds
-from pgherd.controllers.registration import released
+from pgherd.api.release import released
 from pgherd.facts.fingerprint import stamped
 from pgherd.kube.lock import ADDRESS, LEADER
 from system_processes import Process, kill_at_once, signal_all

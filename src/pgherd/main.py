@@ -24,7 +24,6 @@ from pgherd.controllers import registration
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.live_configuration import LiveConfiguration
-from pgherd.controllers.planning import session
 from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.rollout import Rollout
@@ -45,10 +44,11 @@ from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
+from pgherd.planning.passes import session
 from pgherd.server.health import SILENCE
 from pgherd.server.listening import Binding, parse_binding, usual_binding
-from pgherd.server.reference.configuration import API_TOKEN, Start
 from pgherd.server.served import Served
+from pgherd.zalando.http_api.configuration import API_TOKEN, Start
 
 logger = logging.getLogger(__name__)
 

@@ -11,9 +11,9 @@ from pgherd.api import default_configuration, overridden, parse_postgresql
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.names import name_of_copy, new_name_faults, usable_name
 from pgherd.api.manifest.unknown_keys import unknown_keys
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
 from pgherd.errors import ManifestError
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import Document
 
 CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": False})
 PREFIXED = overridden(CONFIG, {"enable_team_id_clustername_prefix": True})

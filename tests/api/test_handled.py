@@ -40,7 +40,8 @@ def read() -> tuple[frozenset[str], frozenset[str], tuple[re.Pattern[str], ...]]
     composed: set[str] = set()
     for file in SOURCES.rglob("*.py"):
         parts = file.relative_to(SOURCES).parts
-        if parts[0] in ("cli", "inspection") or (parts[0] == "api" and DECLARATIONS & {*parts}):
+        is_client = parts[0] in ("cli", "client") or parts[:2] in (("zalando", "plugin"), ("zalando", "chart"))
+        if is_client or (parts[0] == "api" and DECLARATIONS & {*parts}):
             continue
         for node in ast.walk(ast.parse(file.read_text())):
             if isinstance(node, ast.Attribute):

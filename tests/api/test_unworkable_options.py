@@ -8,8 +8,8 @@ import pytest
 
 from pgherd.api import default_configuration, overridden
 from pgherd.api.configuration.checks import unworkable_options
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import Document
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
 
 
 def test_the_defaults_work() -> None:

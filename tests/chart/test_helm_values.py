@@ -16,8 +16,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.cli.application import app
-from pgherd.cli.helm_values import CHART_SETS, convert
-from pgherd.cli.reference_values import DEFAULTS, SECTIONS
+from pgherd.zalando.chart.conversion import CHART_SETS, convert
+from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
 
 COMMENTED = {
     "configGeneral": [

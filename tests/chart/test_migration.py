@@ -25,8 +25,8 @@ from golden.files import load, objects
 from kubectl import Kubectl
 from kubeservers import eventually
 from pgherd.cli.application import app
-from pgherd.cli.reference_values import DEFAULTS, SECTIONS
 from pgherd.kube.resources import resource_of
+from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
 
 pytestmark = pytest.mark.xdist_group("migration")
 

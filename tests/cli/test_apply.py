@@ -12,11 +12,11 @@ import pytest
 import yaml
 
 from cli.servers import ROOT, Server
-from pgherd.cli.applying import ApplyOptions, apply, check
-from pgherd.cli.planning import PlanOptions, preview
+from pgherd.cli.apply import ApplyOptions, apply, check
+from pgherd.cli.plan import PlanOptions, preview
+from pgherd.client.manifests.apply import without_emptied
+from pgherd.client.manifests.line_numbers import documents
 from pgherd.errors import Fault, ManifestError, PgherdError
-from pgherd.inspection.line_numbers import documents
-from pgherd.inspection.sending import without_emptied
 from pgherd.kube.resources import NAMESPACES, OPERATOR_CONFIGURATIONS, POSTGRESQLS
 
 EXAMPLE = (ROOT / "examples/minimal.yaml").read_text()

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
+from pgherd.client.manifests.line_numbers import documents
 from pgherd.errors import ManifestError
-from pgherd.inspection.line_numbers import documents
 
 TEXT = """\
 # a comment

@@ -9,10 +9,10 @@ import pytest
 
 from cli.servers import Server
 from pgherd.cli.logs import choose
+from pgherd.client.session import Session
+from pgherd.client.views.members import look, readable
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
-from pgherd.inspection.members import look, readable
-from pgherd.inspection.session import Session
 from pgherd.kube.resources import PODS, STATEFUL_SETS
 
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}

@@ -15,9 +15,9 @@ from cli.servers import ROOT, pgherd
 from pgherd.api.configuration.compat import displayed
 from pgherd.api.configuration.options import all_options
 from pgherd.cli.application import app
+from pgherd.client.manifests.files import postgresqls
+from pgherd.client.settings import of_file
 from pgherd.errors import PgherdError
-from pgherd.inspection.files import postgresqls
-from pgherd.inspection.settings import of_file
 
 MINIMAL = ROOT / "examples/minimal.yaml"
 # With a field that nothing is done with yet, and its line.

@@ -12,13 +12,13 @@ import yaml
 
 from cli.servers import ROOT, Server
 from pgherd.api.windows import OPEN_UNTIL, read_opening
-from pgherd.cli.applying import ApplyOptions, apply
-from pgherd.cli.going_on import let_go_on
+from pgherd.cli.apply import ApplyOptions, apply
+from pgherd.cli.now import let_go_on
 from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.output import Format
-from pgherd.cli.planning import PlanOptions, preview, show
+from pgherd.cli.plan import PlanOptions, preview, show
+from pgherd.client.views.preview import look_ahead
 from pgherd.errors import PgherdError
-from pgherd.inspection.look_ahead import look_ahead
 from pgherd.kube.resources import (
     NAMESPACES,
     OPERATOR_CONFIGURATIONS,
@@ -148,7 +148,7 @@ async def test_a_cluster_that_is_not_there_is_named_with_those_that_are(server: 
 
 
 async def _session(server: Server) -> Any:
-    from pgherd.inspection.session import Session
+    from pgherd.client.session import Session
 
     return Session(server.kube, "default")
 

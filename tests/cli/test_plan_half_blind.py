@@ -12,7 +12,7 @@ from cli.servers import ROOT, Server
 from localkube.cluster import Cluster
 from localkube.faults import Faults
 from pgherd.cli.output import Format
-from pgherd.cli.planning import PlanOptions, show
+from pgherd.cli.plan import PlanOptions, show
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS, POSTGRESQLS
 
 NAME = "acid-minimal-cluster"

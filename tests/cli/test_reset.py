@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from pgherd.cli.local.down import reset
 from pgherd.cli.local.home import Home, LocalSettings
-from pgherd.cli.local.stopping import reset
 
 
 def test_files_of_others_stay(tmp_path: Path) -> None:

@@ -20,20 +20,20 @@ from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.api.configuration.options import all_options
 from pgherd.api.configuration.reading import default_configuration, overridden
 from pgherd.api.configuration.startup import FLAGS, VARIABLES, DefinitionWait, log_form, overrides
-from pgherd.cli import configuration
+from pgherd.cli import config as config_
 from pgherd.cli.output import Format
+from pgherd.client.operator_start import start_of
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.preview import look_ahead
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import ManifestError
-from pgherd.inspection import go_flags
-from pgherd.inspection.go_flags import switches, unix_flags
-from pgherd.inspection.look_ahead import look_ahead
-from pgherd.inspection.operator_start import start_of
-from pgherd.inspection.settings import of_cluster
 from pgherd.kube.informer import Timing
 from pgherd.kube.resources import LEASES, OPERATOR_CONFIGURATIONS, PODS, POSTGRESQLS
 from pgherd.logs import set_up
 from pgherd.main import owned_by
+from pgherd.zalando import go_flags
+from pgherd.zalando.go_flags import switches, unix_flags
 
 DEADLINE = 60.0
 REFERENCE_FLAGS = ("kubeconfig", "outofcluster", "nodatabaseaccess", "noteamsapi", "kubeqps", "kubeburst")
@@ -220,7 +220,7 @@ async def test_config_show_tells_what_the_operator_overrides(
 
     async def shown() -> dict[str, Any]:
         async with server.invocation.session() as session:
-            configuration.show(await of_cluster(session), Format.JSON, only_decided=True)
+            config_.show(await of_cluster(session), Format.JSON, only_decided=True)
         return dict(json.loads(capsys.readouterr().out))
 
     assert (await shown())["options"]["teams_api.enable_teams_api"] == {"value": True, "origin": "given"}

@@ -8,7 +8,6 @@ import pytest
 
 from controllers.told import events_of
 from pgherd.controllers.events import event_of
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.desired.replicas import replica_count
 from pgherd.forecast.forecast import forecast
 from pgherd.plan.comparison.template import template_of
@@ -16,6 +15,7 @@ from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from pgherd.plan.steps import Delete, Impact, Switchover
+from pgherd.planning.passes import plan_tear_down
 from plan.worlds import CRASHING, LEADER, NOW, REPLICA, deleted, make_cluster
 
 SMALL, LARGE = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))

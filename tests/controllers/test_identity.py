@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from pgherd.controllers.planning import superuser_addresses
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.named_objects import NamedObjects
+from pgherd.planning.passes import superuser_addresses
 from plan.worlds import LEADER, make_cluster, pod
 
 IDENTITY = ServerIdentity("acid-demo.example.org", "an authority")

@@ -16,13 +16,14 @@ from pgherd.api.conditions import REASONS, ConditionType, Reason
 from pgherd.api.configuration.options import all_options
 from pgherd.api.crd import crds
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
-from pgherd.controllers.live_configuration import AT_START, LiveConfiguration
+from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import ManifestError
 from pgherd.kube.budget import Budget
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.events import Recorder
 from pgherd.kube.informer import Timing
 from pgherd.main import Options, run
+from pgherd.planning.options import AT_START
 
 DEADLINE = 60.0
 NAMESPACE = "herd"

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from operation_objects import operation
-from pgherd.controllers.planning import PlannedPass
 from pgherd.controllers.schedule import LISTED, LOOK_AGAIN, OPERATION, SOON, PassEnd, schedule
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.queue import LONGEST_BACKOFF, Queue
 from pgherd.plan.planner import plan_cluster
+from pgherd.planning.passes import PlannedPass
 from plan.worlds import FORMER, KEY, LEADER, REPLICA, One, make_cluster
 
 WAITS = [LEADER, REPLICA.but(template=FORMER), REPLICA.but(lag=None)]

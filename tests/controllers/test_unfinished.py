@@ -7,11 +7,11 @@ import json
 import pytest
 
 from operation_objects import operation
-from pgherd.controllers.planning import PlannedPass
 from pgherd.controllers.schedule import PassEnd
 from pgherd.controllers.unfinished import Unfinished, is_unfinished, unseen_for
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.plan.planner import plan_cluster
+from pgherd.planning.passes import PlannedPass
 from plan.worlds import FORMER, KEY, LEADER, REPLICA, One, make_cluster
 
 AT_REST = [LEADER, REPLICA]

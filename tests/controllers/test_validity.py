@@ -9,9 +9,9 @@ import pytest
 
 from desired.contexts import configuration
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.controllers.planning import PlannedPass, plan_pass
 from pgherd.observe.databases import Databases
 from pgherd.plan.status import derive_status
+from pgherd.planning.passes import PlannedPass, plan_pass
 from plan.worlds import LEADER, NOW, One, observed
 
 NOBODY = Databases(access=False)

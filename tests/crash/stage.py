@@ -33,7 +33,6 @@ from localkube.faults import Action, Rule
 from pgherd.act.clients import Clients
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.crd import crds
-from pgherd.controllers.planning import session
 from pgherd.facts.key import Key
 from pgherd.history.ledger import Ledger
 from pgherd.history.pages import history_of, load
@@ -49,6 +48,7 @@ from pgherd.main import assemble, owned_by
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
+from pgherd.planning.passes import session
 
 DEADLINE = 60.0
 HURRY = 0.02

@@ -12,12 +12,12 @@ from desired.contexts import context
 from pgherd.api import default_configuration, overridden, parse_configmap, parse_postgresql
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Credential
 from pgherd.facts.infrastructure_roles import InfrastructureRole
 from pgherd.facts.secret import Secret
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import Document
 
 CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": False})
 

@@ -9,9 +9,9 @@ from patroni.config import Config
 from patroni.postgresql.config import ConfigHandler
 
 from desired.contexts import manifest
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import Document
 
 
 def remarks(**spec: Any) -> dict[str, str]:

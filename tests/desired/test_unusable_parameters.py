@@ -8,10 +8,10 @@ import pytest
 
 from desired.contexts import configuration, manifest
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
-from pgherd.controllers.planning import require_usable
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
 from pgherd.errors import ManifestError
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import Document
+from pgherd.planning.passes import require_usable
 from plan.worlds import LEADER, REPLICA, lines, make_cluster, plan
 
 MEMORY = {"requests": {"memory": "512Mi"}, "limits": {"memory": "512Mi"}}

@@ -12,11 +12,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from clusters import Cluster
+from pgherd.client.recovery.lost_database import longer
+from pgherd.client.recovery.transfer import copy, server
+from pgherd.client.session import Session
 from pgherd.errors import PgherdError
 from pgherd.facts.looks import UNTIL
-from pgherd.inspection.copying import copy, server
-from pgherd.inspection.lost_database import longer
-from pgherd.inspection.session import Session
 from pgherd.kube.client import connect
 from platforms import Platform, broken_invariants, eventually, platform
 

@@ -10,10 +10,10 @@ import pytest
 
 from kube.conftest import Server, new_namespace, serve_postgresqls, somebody_patches
 from kube.manifests import config_map, metadata, stateful_set
+from pgherd.client.manifests.apply import as_new, send
 from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, Invalid, NotFound, PgherdError, Unreachable
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import fields
-from pgherd.inspection.sending import as_new, send
 from pgherd.kube.client import Kube, Preconditions, Selection, connect
 from pgherd.kube.fence import Fence
 from pgherd.kube.resources import CONFIG_MAPS, NODES, POSTGRESQLS, SECRETS, STATEFUL_SETS, resource_of

@@ -20,14 +20,14 @@ import yaml
 from kube.conftest import new_namespace, until
 from kubeservers import KubeServer, kubeconfig
 from pgherd.act import objects
+from pgherd.client.operations import logins
+from pgherd.client.operations.certificate_request import certificate_request
 from pgherd.desired.databases.personal_logins import login_role
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
 from pgherd.facts.logins import SIGNER, SUBJECT, PendingLogin
 from pgherd.facts.verifiers import Verifier
-from pgherd.inspection import logins
-from pgherd.inspection.certificate_request import certificate_request
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.resources import LOGIN_REQUESTS, POSTGRESQLS

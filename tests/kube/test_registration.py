@@ -13,8 +13,9 @@ import pytest
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
 from pgherd.api.crd import crds
+from pgherd.api.release import RELEASE, released
 from pgherd.controllers import registration
-from pgherd.controllers.registration import RELEASE, register, released
+from pgherd.controllers.registration import register
 from pgherd.facts import fingerprint
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube

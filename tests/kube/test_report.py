@@ -14,7 +14,6 @@ from kube.conftest import Server, serve_postgresqls
 from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
 from pgherd.act.outcome import Outcome
-from pgherd.controllers.planning import PlannedPass, plan_tear_down
 from pgherd.controllers.report import Reporter
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.client import Kube, Selection
@@ -22,6 +21,7 @@ from pgherd.kube.events import Recorder
 from pgherd.kube.resources import EVENTS, NAMESPACES, POSTGRESQLS
 from pgherd.observe.manifest import read_status
 from pgherd.plan.planner import plan_cluster
+from pgherd.planning.passes import PlannedPass, plan_tear_down
 from plan.worlds import KEY, LEADER, NOW, REPLICA, One, deleted, make_cluster, observed
 
 

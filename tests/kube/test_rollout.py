@@ -11,7 +11,6 @@ from kube.conftest import Server, new_namespace, serve_postgresqls
 from kube.following import caches_of
 from kube.manifests import stateful_set
 from kube.test_informer import postgresql, remembering
-from pgherd.controllers.planning import PlannedPass
 from pgherd.controllers.rollout import Rollout
 from pgherd.errors import Overloaded
 from pgherd.facts.observed import Observed
@@ -23,6 +22,7 @@ from pgherd.kube.queue import Queue
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Apply
+from pgherd.planning.passes import PlannedPass
 
 ONE_AT_A_TIME = configuration(max_updating_clusters=1)
 

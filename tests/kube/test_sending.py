@@ -12,11 +12,11 @@ import yaml
 
 from kube.conftest import Server, new_namespace, serve_postgresqls, somebody_patches
 from kubectl import Kubectl, kubectl_path
+from pgherd.client.manifests.apply import as_written, send
+from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.errors import PgherdError
 from pgherd.facts.differences import differences
 from pgherd.facts.redaction import LAST_APPLIED
-from pgherd.inspection.field_owners import CONSOLE
-from pgherd.inspection.sending import as_written, send
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import POSTGRESQLS

@@ -23,7 +23,6 @@ from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
 from pgherd.act.objects import adopt
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.controllers.planning import PlannedPass, plan_pass
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts import decoding
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
@@ -51,6 +50,7 @@ from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.plan.steps import Adopt
+from pgherd.planning.passes import PlannedPass, plan_pass
 
 REFERENCE = "postgres-operator"
 

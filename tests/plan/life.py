@@ -16,7 +16,6 @@ import msgspec
 
 from desired.contexts import configuration, manifest
 from pgherd.api.manifest.postgresql import parse_postgresql
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole
@@ -30,6 +29,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.planning.passes import plan_tear_down
 from plan.invariants import assert_allowed, assert_plan_allowed, ends_all_members
 from plan.worlds import KEY, NOW, make_cluster
 

@@ -12,10 +12,10 @@ import pytest
 
 from desired.contexts import configuration
 from operation_objects import operation
-from pgherd.controllers.planning import is_going, plan_tear_down
 from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.plan.steps import Delete
+from pgherd.planning.passes import is_going, plan_tear_down
 from plan.worlds import LEADER, NOW, REPLICA, TERMINATING, deleted, effects, lines, observed
 
 CLAIMS = [

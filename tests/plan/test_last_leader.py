@@ -8,11 +8,11 @@ import pytest
 
 from desired.contexts import configuration
 from golden.files import PASSWORD
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
 from pgherd.plan.plan import Plan
 from pgherd.plan.volumes.last_leader import LED
+from pgherd.planning.passes import plan_tear_down
 from plan.test_claims import claim
 from plan.worlds import LEADER, NOW, REPLICA, One, deleted, effects, lines, observed, plan
 

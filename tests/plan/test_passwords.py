@@ -10,7 +10,6 @@ import pytest
 
 from controllers.told import events_of
 from golden.files import PASSWORD
-from pgherd.controllers.planning import superuser_address
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
@@ -22,6 +21,7 @@ from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword
+from pgherd.planning.passes import superuser_address
 from plan.worlds import LEADER, REPLICA, TERMINATING, One, effects, lines, make_cluster
 
 SUPERUSER = "Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do"

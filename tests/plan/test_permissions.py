@@ -8,9 +8,9 @@ from datetime import UTC, date, datetime, time
 import pytest
 
 from desired.contexts import configuration
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.planner import plan_cluster
+from pgherd.planning.passes import plan_tear_down
 from plan.worlds import LEADER, REPLICA, effects, lines, make_cluster, observed
 
 WHY = "list it: forbidden (403)"

@@ -13,7 +13,6 @@ from controllers.told import events_of
 from desired.contexts import configuration
 from golden.files import PASSWORD
 from pgherd.api.conditions import ClusterStatus
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.desired.databases.former_secrets import REPLACED_BY
 from pgherd.desired.replicas import replica_count
 from pgherd.facts import fingerprint
@@ -25,6 +24,7 @@ from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from pgherd.plan.steps import CreateSecret, PatchObject
+from pgherd.planning.passes import plan_tear_down
 from plan.worlds import LEADER, NOW, REPLICA, context, deleted, effects, lines, make_cluster, observed, plan
 
 TEMPLATE = "{}.acid-demo.credentials.postgresql.acid.zalan.do"

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from desired.contexts import configuration, manifest
-from pgherd.controllers.planning import plan_tear_down
 from pgherd.facts.looks import MADE_FOR, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
+from pgherd.planning.passes import plan_tear_down
 from plan.worlds import KEY, LEADER, NOW, deleted, lines, observed, plan
 
 UID = manifest()["metadata"]["uid"]

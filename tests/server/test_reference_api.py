@@ -17,9 +17,9 @@ from pgherd.controllers.postgresql import CLUSTER
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import HIDDEN, redacted
 from pgherd.facts.secret import Secret
-from pgherd.server.reference.configuration import is_loopback, may_read_all, open_part
-from pgherd.server.reference.log_lines import KEPT, LogLines
-from pgherd.server.reference.times import go_duration
+from pgherd.zalando.http_api.configuration import is_loopback, may_read_all, open_part
+from pgherd.zalando.http_api.log_lines import KEPT, LogLines
+from pgherd.zalando.http_api.times import go_duration
 from server.conftest import NAMESPACE, RESOURCES, Operator, World, until
 
 CONFIDENTIAL = "pAssw0rd-of-nobody"

@@ -22,7 +22,7 @@ from api_client import Api, eventually
 from browser import MILLISECONDS, SMALLEST, Visitor, complaints, first_paint, hide, shuts_out, visiting
 from kubeservers import run_localkube
 from pgherd.api.crd import crds
-from pgherd.controllers.registration import released
+from pgherd.api.release import released
 from pgherd.ui.pages.operating import OPERATIONS
 
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("fleet-console")]

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pgherd.ui
-from pgherd.inspection.log_lines import LogLine
+from pgherd.client.views.log_lines import LogLine
 from pgherd.ui.clock import Clock
 from pgherd.ui.rendering import TEMPLATES
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from pgherd.inspection.archive import ArchiveContent, Window
+from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.ui.clock import Clock
 from pgherd.ui.time_line import time_line
 

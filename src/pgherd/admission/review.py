@@ -17,10 +17,10 @@ from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import subject_of
+from pgherd.client.manifests.findings import Findings, findings
+from pgherd.client.manifests.line_numbers import Document
 from pgherd.errors import ManifestError
 from pgherd.facts.postgresql import CONTROLLER
-from pgherd.inspection.findings import Findings, findings
-from pgherd.inspection.line_numbers import Document
 from pgherd.plan.deletion.tear_down import unconfirmed
 
 NAMESPACE_CONTROLLER = "system:serviceaccount:kube-system:namespace-controller"

@@ -12,19 +12,11 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli import (
-    commands_changes,
-    commands_cluster,
-    commands_local,
-    commands_offline,
-    commands_operations,
-    commands_operator,
-    commands_standby,
-)
+from pgherd.cli.commands import changes, clusters, local, manifests, operations, operator, standbys
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import called_with
 from pgherd.cli.printed_commands import PrintedCommands
-from pgherd.inspection.go_flags import unix_flags
+from pgherd.zalando.go_flags import unix_flags
 
 GLOBAL_OPTIONS = {"--kubeconfig": "--kubeconfig", "--context": "--context", "--namespace": "--namespace", "-n": "-n"}
 
@@ -53,13 +45,13 @@ def options(
     called_with(PrintedCommands(places, sys.argv[1:]))
 
 
-commands_cluster.add_to(app)
-commands_standby.add_to(app)
-commands_changes.add_to(app)
-commands_operations.add_to(app)
-commands_offline.add_to(app)
-commands_operator.add_to(app)
-commands_local.add_to(app)
+clusters.add_to(app)
+standbys.add_to(app)
+changes.add_to(app)
+operations.add_to(app)
+manifests.add_to(app)
+operator.add_to(app)
+local.add_to(app)
 
 
 def hoisted(words: Sequence[str]) -> list[str]:
@@ -83,9 +75,9 @@ def application() -> None:
     """Run the command that the command line names. The program's own name decides which verbs there are."""
     program = Path(sys.argv[0]).name
     if program.removeprefix(COMPLETES).removeprefix("kubectl-") == "pg":
-        from pgherd.cli import commands_reference_plugin
+        from pgherd.zalando.plugin import commands
 
-        commands_reference_plugin.add_to(app)
+        commands.add_to(app)
     if program.startswith(COMPLETES):
         from pgherd.cli.completion import answer_kubectl
 

@@ -10,11 +10,11 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
+from pgherd.client.objects import Object, conditions_of
+from pgherd.client.recovery.archive import ArchiveContent, archive_content, archives_of_deleted
+from pgherd.client.views.members import readable
+from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.inspection.archive import ArchiveContent, archive_content, archives_of_deleted
-from pgherd.inspection.members import readable
-from pgherd.inspection.objects import Object, conditions_of
-from pgherd.inspection.overview import find
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:

@@ -9,9 +9,9 @@ import typer
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, default_home
 from pgherd.cli.output import Format
+from pgherd.client.views.checks import Check, CheckState
+from pgherd.client.views.cluster_checks import installation, rights
 from pgherd.errors import PgherdError
-from pgherd.inspection.checks import Check, CheckState
-from pgherd.inspection.cluster_checks import installation, rights
 
 
 async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: bool) -> None:

@@ -11,13 +11,13 @@ import msgspec
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
+from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.overview import find
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
-from pgherd.inspection.moments import read_time
-from pgherd.inspection.overview import find
-from pgherd.inspection.session import ReadingSession
 from pgherd.observe.history import read_history
 from pgherd.plan.steps import Wait
 
@@ -88,7 +88,7 @@ async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
 
 async def _held_back(invocation: Invocation, name: str) -> list[str]:
     """What is wanted and does not happen, by a plan made now, and what is awaited."""
-    from pgherd.inspection.look_ahead import look_ahead
+    from pgherd.client.views.preview import look_ahead
 
     async with invocation.session() as session:
         look = await look_ahead(session, name, "")

@@ -18,8 +18,8 @@ from typing import Any, TypeVar
 import typer
 
 from pgherd.cli.failures import INTERRUPTED
+from pgherd.client.session import ReadingSession, Session
 from pgherd.errors import PgherdError, Unreachable
-from pgherd.inspection.session import ReadingSession, Session
 
 T = TypeVar("T")
 

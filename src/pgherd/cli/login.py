@@ -7,9 +7,9 @@ from urllib.parse import quote
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
+from pgherd.client.operations import logins
+from pgherd.client.views.overview import find
 from pgherd.facts.key import Key
-from pgherd.inspection import logins
-from pgherd.inspection.overview import find
 from pgherd.kube.resources import SERVICES
 
 

@@ -12,11 +12,11 @@ from collections.abc import Iterable, Mapping
 
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import harmless, note
+from pgherd.client.session import Session
+from pgherd.client.views.log_lines import SCRUBBER, LogLine, follow, last_lines, merge, sources
+from pgherd.client.views.members import CONTAINER, Members, look
+from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError
-from pgherd.inspection.log_lines import SCRUBBER, LogLine, follow, last_lines, merge, sources
-from pgherd.inspection.members import CONTAINER, Members, look
-from pgherd.inspection.overview import find
-from pgherd.inspection.session import Session
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS

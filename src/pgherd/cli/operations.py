@@ -13,14 +13,14 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.watching import leaving
+from pgherd.cli.polling import leaving
+from pgherd.client.operations import requests
+from pgherd.client.operations.long_transactions import long_transactions
+from pgherd.client.session import Session
+from pgherd.client.views.members import Members, look, readable
+from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
-from pgherd.inspection import operations
-from pgherd.inspection.long_transactions import long_transactions
-from pgherd.inspection.members import Members, look, readable
-from pgherd.inspection.overview import find
-from pgherd.inspection.session import Session
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import Impact
@@ -77,7 +77,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         if request.action in ENDS_SESSIONS and not request.yes:
             for sentence in await long_transactions(session, members):
                 output.note(sentence, style="yellow")
-        manifest = operations.wish(session, name, request.action, {"to": to, "member": member, "role": request.role})
+        manifest = requests.wish(session, name, request.action, {"to": to, "member": member, "role": request.role})
         if request.dry_run:
             is_possible = await _foretell(session, name, manifest)
             if request.action == "Failover" and is_possible:
@@ -85,7 +85,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             return
         consequence = _loss(members, to) if request.action == "Failover" else CONSEQUENCES[request.action]
         confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
-        operation = await operations.request(session, name, manifest)
+        operation = await requests.request(session, name, manifest)
         output.note(f"PostgresOperation {operation.metadata.name} asks the operator for it")
         if request.action == "Rotate" and request.yes:
             output.note(consequence)  # no question was shown, and the effect comes hours later
@@ -95,9 +95,9 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
 
 async def _foretell(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
     """Print the steps that the operation would bring, and nothing is asked for. False if it would do nothing."""
-    from pgherd.inspection.look_ahead import Supposition, look_ahead
+    from pgherd.client.views.preview import Supposition, look_ahead
 
-    operation = operations.as_operation(manifest)
+    operation = requests.as_operation(manifest)
     ahead = (await look_ahead(session, name, "", Supposition(operation=operation))).forecast
     written = f"{POSTGRES_OPERATIONS.kind}/{operation.metadata.name}"
     does_something = False
@@ -136,7 +136,7 @@ async def _follow(session: Session, operation: PostgresOperation) -> PostgresOpe
     message, begin, warned = "", loop.time(), False
     while True:
         try:
-            async for present in operations.progress(session, operation):
+            async for present in requests.progress(session, operation):
                 status = present.status
                 if status.message and status.message != message:
                     message = status.message

@@ -70,7 +70,7 @@ def data(value: Any, form: Format) -> None:
     if form is Format.JSON:
         sys.stdout.write(json.dumps(value, indent=2, ensure_ascii=False) + "\n")
     else:
-        from pgherd.inspection.yaml_text import dump
+        from pgherd.client.manifests.yaml_text import dump
 
         sys.stdout.write(dump(value))
 

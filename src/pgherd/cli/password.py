@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 
 from pgherd.cli.invocation import Invocation
+from pgherd.client.credentials import credentials
+from pgherd.client.views.members import look
+from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.inspection.credentials import credentials
-from pgherd.inspection.members import look
-from pgherd.inspection.overview import find
 
 
 async def show(invocation: Invocation, name: str, user: str) -> None:

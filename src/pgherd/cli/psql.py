@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from pgherd.cli.invocation import Invocation
+from pgherd.client.queries import application_name, ending
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER, Members, look
+from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.inspection.members import CONTAINER, Members, look
-from pgherd.inspection.overview import find
-from pgherd.inspection.queries import application_name, ending
-from pgherd.inspection.session import Session
 from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS
 

@@ -25,16 +25,16 @@ import yaml
 from pgherd import __version__
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.planning import PlanOptions, facts_of
+from pgherd.cli.plan import PlanOptions, facts_of
+from pgherd.client.operator_start import start_of_operator
+from pgherd.client.session import Session
+from pgherd.client.settings import Settings, of_cluster
+from pgherd.client.views.log_lines import sources
+from pgherd.client.views.overview import find, overview
+from pgherd.client.views.preview import look_ahead
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import HIDDEN, Scrubber, hidden_texts, redacted
-from pgherd.inspection.log_lines import sources
-from pgherd.inspection.look_ahead import look_ahead
-from pgherd.inspection.operator_start import start_of_operator
-from pgherd.inspection.overview import find, overview
-from pgherd.inspection.session import Session
-from pgherd.inspection.settings import Settings, of_cluster
 from pgherd.kube.client import LogOptions, Selection
 from pgherd.kube.resources import CHILDREN, PODS, POSTGRES_OPERATIONS, SECRETS, Ref
 from pgherd.observe.history import read_history

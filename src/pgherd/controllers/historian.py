@@ -17,7 +17,6 @@ from typing import Any
 from pgherd import __version__
 from pgherd.act.outcome import Outcome
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.controllers.planning import PlannedPass, is_going
 from pgherd.controllers.report import is_passing
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, ManifestError, NotFound, PgherdError
@@ -36,6 +35,7 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
 from pgherd.plan.steps import Impact
+from pgherd.planning.passes import PlannedPass, is_going
 
 logger = logging.getLogger(__name__)
 

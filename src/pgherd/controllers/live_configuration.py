@@ -35,21 +35,10 @@ from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import NORMAL, WARNING, Recorder
 from pgherd.kube.informer import Informer, Timing
 from pgherd.kube.store import Change, Store
+from pgherd.planning.options import AT_START, differing
 
 logger = logging.getLogger(__name__)
 
-AT_START = (
-    "crd_categories",
-    "enable_crd_registration",
-    "workers",
-    "kubernetes.cluster_name_label",
-    "kubernetes.enable_network_policies",
-    "kubernetes.watched_namespace",
-    "debug.debug_logging",
-    "debug.enable_database_access",
-    "logging_rest_api.api_port",
-)
-"""Options that count from the next start of the operator."""
 RETRY = 10.0
 """Seconds until a status that could not be written is tried again."""
 
@@ -61,11 +50,6 @@ class ConfigurationVerdict:
     valid: bool
     reason: Reason
     message: str = ""
-
-
-def differing(old: OperatorConfiguration, new: OperatorConfiguration) -> list[str]:
-    """Paths of the options that have another value."""
-    return [path for path in all_options() if value_of(old, path) != value_of(new, path)]
 
 
 def keeping(

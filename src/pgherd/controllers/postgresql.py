@@ -22,7 +22,6 @@ from pgherd.controllers.dead_leaders import free_lock
 from pgherd.controllers.events import event_of
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.lost_definition import HELD, went_with_definition
-from pgherd.controllers.planning import PlannedPass, is_going, plan_pass, plan_tear_down
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
@@ -41,6 +40,7 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.parameter_trial import ParameterTrials
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Step
+from pgherd.planning.passes import PlannedPass, is_going, plan_pass, plan_tear_down
 
 logger = logging.getLogger(__name__)
 

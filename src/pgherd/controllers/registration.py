@@ -22,6 +22,7 @@ from typing import Any
 
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
+from pgherd.api.release import RELEASE, released
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts import fingerprint
 from pgherd.facts.surroundings import CustomResourceDefinition
@@ -30,17 +31,6 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS
 
 logger = logging.getLogger(__name__)
-
-RELEASE = "pgherd.io/release"
-"""Annotation of a definition: the version of the operator that wrote it."""
-
-
-def released(definition: Mapping[str, Any], version: str = __version__) -> dict[str, Any]:
-    """A definition as it is applied: with the release that it is of."""
-    metadata = definition["metadata"]
-    annotations = {**metadata.get("annotations", {}), RELEASE: version}
-    return {**definition, "metadata": {**metadata, "annotations": annotations}}
-
 
 FOLLOWED, RAREST = 60.0, 3600.0
 

@@ -13,7 +13,6 @@ from datetime import UTC, datetime
 from pgherd.act.outcome import Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus
 from pgherd.controllers.events import EventMessage, failure_reason
-from pgherd.controllers.planning import PlannedPass, is_going
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
@@ -23,6 +22,7 @@ from pgherd.kube.events import Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.manifest import read_status
 from pgherd.plan.status import Status, derive_status, same
+from pgherd.planning.passes import PlannedPass, is_going
 
 logger = logging.getLogger(__name__)
 

@@ -13,7 +13,6 @@ from datetime import UTC, datetime
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.windows import OPEN_UNTIL, read_opening
-from pgherd.controllers.planning import PlannedPass, is_going
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
@@ -25,6 +24,7 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.steps import Wait
+from pgherd.planning.passes import PlannedPass, is_going
 
 
 @dataclass

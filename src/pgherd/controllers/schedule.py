@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from pgherd.api.operation import Phase
-from pgherd.controllers.planning import PlannedPass
 from pgherd.controllers.report import is_passing
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.looks import end_of
 from pgherd.kube.queue import Queue
+from pgherd.planning.passes import PlannedPass
 
 logger = logging.getLogger(__name__)
 

@@ -2,7 +2,7 @@
 
 A pass is short, and a change takes many: pods start, replicas copy, a switchover comes first. In between the queue may
 be empty. So each pass leaves a note here when its cluster still waits for something. Nothing decides by these notes;
-programs ask by them whether a change is done (:mod:`pgherd.server.reference.workers`).
+programs ask by them whether a change is done (:mod:`pgherd.zalando.http_api.workers`).
 
 A failure that does not pass by itself ends the work: the status says what is wrong. The reference is idle then, too.
 """
@@ -14,12 +14,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pgherd.controllers.planning import PlannedPass
 from pgherd.controllers.report import is_passing
 from pgherd.controllers.schedule import PassEnd
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.plan.steps import Wait
+from pgherd.planning.passes import PlannedPass
 
 
 class Note(NamedTuple):

@@ -10,13 +10,13 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
-from pgherd.controllers.planning import PlannedPass
 from pgherd.facts.key import Key
 from pgherd.history import recording
 from pgherd.history.ledger import Ledger, Origin, RecordedStep
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import PODS
 from pgherd.observe.write_probe import WriteProbe
+from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address
 
 AT_ONCE = 8

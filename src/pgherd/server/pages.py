@@ -17,7 +17,7 @@ from prometheus_client import CONTENT_TYPE_PLAIN_0_0_4
 
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
-from pgherd.server.reference.api import PREFIXES, ReferenceApi
+from pgherd.zalando.http_api.api import PREFIXES, ReferenceApi
 
 SCRAPE_TIME = 30.0
 """Seconds for a reader to take all metrics."""

@@ -14,11 +14,11 @@ from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
 from pgherd.server.listening import Binding, listen, reachable
 from pgherd.server.pages import Pages
-from pgherd.server.reference.api import Leadership, ReferenceApi
-from pgherd.server.reference.clusters import Clusters
-from pgherd.server.reference.configuration import Start
-from pgherd.server.reference.log_lines import LogLines
-from pgherd.server.reference.workers import Workers
+from pgherd.zalando.http_api.api import Leadership, ReferenceApi
+from pgherd.zalando.http_api.clusters import Clusters
+from pgherd.zalando.http_api.configuration import Start
+from pgherd.zalando.http_api.log_lines import LogLines
+from pgherd.zalando.http_api.workers import Workers
 
 logger = logging.getLogger(__name__)
 

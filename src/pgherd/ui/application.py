@@ -27,8 +27,8 @@ from starlette.responses import (
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from pgherd.client.session import Session
 from pgherd.errors import PgherdError
-from pgherd.inspection.session import Session
 from pgherd.kube.client import Kube
 from pgherd.ui import streams
 from pgherd.ui.assets import ADDRESS, STATIC, Assets
@@ -48,9 +48,9 @@ from pgherd.ui.pages import (
 )
 from pgherd.ui.pages.documentation import Reader
 from pgherd.ui.pages.failure import failure
-from pgherd.ui.reference.endpoints import ENDPOINTS, answer
 from pgherd.ui.rendering import whole
 from pgherd.ui.visit import Console, Page, Visit
+from pgherd.zalando.ui_api.endpoints import ENDPOINTS, answer
 
 HERE = "/clusters/{namespace}/{name}"
 Asked = Callable[[Visit], Awaitable[Page]]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Hashable
 
-from pgherd.inspection.archive import ArchiveContent, archive_content
-from pgherd.inspection.session import Session
+from pgherd.client.recovery.archive import ArchiveContent, archive_content
+from pgherd.client.session import Session
 
 FRESH = 60.0
 """Seconds for which an answer is shown again: a program in a pod reads the archive for it."""

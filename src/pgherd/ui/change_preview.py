@@ -9,14 +9,14 @@ from fractions import Fraction
 from typing import Any
 
 from pgherd.api.quantity import parse
+from pgherd.client.manifests.apply import as_written
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import documents
+from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.objects import Object
 from pgherd.errors import ManifestError
 from pgherd.facts.differences import Difference, compare
 from pgherd.facts.redaction import LAST_APPLIED
-from pgherd.inspection.findings import findings
-from pgherd.inspection.line_numbers import documents
-from pgherd.inspection.objects import Object
-from pgherd.inspection.sending import as_written
-from pgherd.inspection.yaml_text import dump
 
 OWN = ("name", "namespace", "labels", "annotations")
 _MEANT = re.compile(r"did you mean ([\w.-]+)\?")

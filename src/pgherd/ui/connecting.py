@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pgherd.client.credentials import connection_strings
 from pgherd.facts.key import Key
-from pgherd.inspection.connection_strings import connection_strings
 
 
 def settings(cluster: Key, role: str, database: str, service: str = "") -> Mapping[str, str]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from pgherd.client.views.preview import LookAhead
 from pgherd.facts.key import Key
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast
-from pgherd.inspection.look_ahead import LookAhead
 from pgherd.plan.steps import Impact
 from pgherd.ui.lanes import lanes
 

@@ -15,10 +15,10 @@ from typing import Any
 import msgspec
 
 from pgherd.api.conditions import LASTS_UNTIL_SOMEBODY_ACTS, Reason
+from pgherd.client.objects import age, at_path
 from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.view import fields
-from pgherd.inspection.objects import age, at_path
 
 
 class Health(IntEnum):

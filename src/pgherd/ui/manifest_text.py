@@ -7,8 +7,8 @@ from typing import Any
 
 import yaml
 
+from pgherd.client.manifests.yaml_text import compose, dump
 from pgherd.errors import Fault, ManifestError
-from pgherd.inspection.yaml_text import compose, dump
 
 
 def value_at(text: str, path: Sequence[str]) -> str:

@@ -11,7 +11,7 @@ import time
 from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 
-from pgherd.inspection.rights import Right, may
+from pgherd.client.permissions import Right, may
 from pgherd.kube.client import Kube
 from pgherd.kube.identity import OURSELVES, Identity
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS

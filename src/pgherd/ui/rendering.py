@@ -9,9 +9,9 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from pgherd import __version__
+from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words
 from pgherd.history import sentences
-from pgherd.inspection.members import readable
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
 from pgherd.ui.visit import Page, Visit, address

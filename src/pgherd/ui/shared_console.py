@@ -14,9 +14,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
+from pgherd.client.session import Session
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd.inspection.session import Session
 from pgherd.kube.client import Kube, connect
 from pgherd.ui.access import Access
 from pgherd.ui.application import application

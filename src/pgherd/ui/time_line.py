@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import pairwise
 
-from pgherd.inspection.archive import ArchiveContent, Window
+from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.ui.clock import Clock
 
 STEPS = tuple(

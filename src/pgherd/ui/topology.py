@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from pgherd.inspection.members import MemberRow, readable
+from pgherd.client.views.members import MemberRow, readable
 
 BOX, GAP, HEIGHT = 240, 44, 96
 ENTRY_Y, ENTRY_HEIGHT, MEMBER_Y = 12, 48, 128

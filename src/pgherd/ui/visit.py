@@ -14,9 +14,9 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
+from pgherd.client.recovery.archive import ArchiveContent
+from pgherd.client.session import Session
 from pgherd.facts.key import Key
-from pgherd.inspection.archive import ArchiveContent
-from pgherd.inspection.session import Session
 from pgherd.kube.client import Kube
 from pgherd.ui.archives import Archives
 from pgherd.ui.changes import Changes

@@ -18,8 +18,8 @@ from localkube.node import packages
 from localkube.node.sandbox import SandboxError, probe
 from localkube.node.wheels import DEBIAN_PACKAGES
 from pgherd.cli.local.home import Home, LocalSettings
+from pgherd.client.views.checks import Check, CheckState
 from pgherd.errors import LocalError
-from pgherd.inspection.checks import Check, CheckState
 
 MACHINES = ("x86_64", "aarch64")
 NEEDED_DISK = 600 * 2**20

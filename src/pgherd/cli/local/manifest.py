@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pgherd
 from localkube.node.packages import MAJORS
+from pgherd.client.manifests.files import objects
 from pgherd.errors import LocalError, ManifestError, PgherdError
-from pgherd.inspection.files import objects
 
 NAME = Path("examples") / "first.yaml"
 

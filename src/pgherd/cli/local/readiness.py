@@ -10,10 +10,10 @@ from typing import Any
 from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
+from pgherd.client.session import Session
+from pgherd.client.views.members import NOBODY, MemberRow, Members, look
+from pgherd.client.views.poolers import PoolerRow, look_at_poolers
 from pgherd.errors import LocalError, Overloaded, Unreachable
-from pgherd.inspection.members import NOBODY, MemberRow, Members, look
-from pgherd.inspection.poolers import PoolerRow, look_at_poolers
-from pgherd.inspection.session import Session
 from pgherd.kube.resources import POSTGRESQLS
 
 READY_WITHIN = 300.0

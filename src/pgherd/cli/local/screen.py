@@ -12,8 +12,8 @@ from pgherd.cli.local.processes import console_link
 from pgherd.cli.local.readiness import LocalCluster
 from pgherd.cli.local.session import local_session
 from pgherd.cli.output import say, table
+from pgherd.client.views.members import readable
 from pgherd.errors import PgherdError
-from pgherd.inspection.members import readable
 from pgherd.kube.resources import SERVICES
 
 PATIENT = 12

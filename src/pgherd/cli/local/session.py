@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from pgherd.cli.local.home import Home
-from pgherd.inspection.session import Session
+from pgherd.client.session import Session
 from pgherd.kube.client import connect
 
 

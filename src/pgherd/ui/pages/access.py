@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import logging
 
+from pgherd.client.views.preview import look_ahead
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
-from pgherd.inspection.look_ahead import look_ahead
 from pgherd.kube.resources import SECRETS
 from pgherd.ui.access_table import Access, access, proposed_login
 from pgherd.ui.connecting import settings

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from pgherd.inspection.overview import find, overview
+from pgherd.client.views.overview import find, overview
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history
 from pgherd.ui import herd

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from pgherd.api.reference.fields import option_defaults
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.members import dynamic_configuration, look
+from pgherd.client.views.overview import find
 from pgherd.facts.unknown import Unknown
-from pgherd.inspection.dynamic_configuration import dynamic_configuration
-from pgherd.inspection.members import look
-from pgherd.inspection.overview import find
-from pgherd.inspection.settings import of_cluster
 from pgherd.ui.configuration_table import of_manifest, of_parameters
 from pgherd.ui.visit import Page, Visit
 

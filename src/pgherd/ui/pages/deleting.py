@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from pgherd.client.views.overview import find
+from pgherd.client.views.preview import look_ahead
 from pgherd.errors import PgherdError
-from pgherd.inspection.look_ahead import look_ahead
-from pgherd.inspection.overview import find
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import deletion_preview

@@ -8,15 +8,15 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.api.reference.fields import option_defaults
+from pgherd.client.manifests.field_owners import CONSOLE
+from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.objects import Object
+from pgherd.client.operations.requests import opening
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.overview import find
+from pgherd.client.views.preview import LookAhead, Supposition, look_ahead
 from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.key import Key
-from pgherd.inspection.field_owners import CONSOLE
-from pgherd.inspection.look_ahead import LookAhead, Supposition, look_ahead
-from pgherd.inspection.objects import Object
-from pgherd.inspection.overview import find
-from pgherd.inspection.settings import of_cluster
-from pgherd.inspection.waiting import opening
-from pgherd.inspection.yaml_text import dump
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.change_preview import Draft, changes, compared, editable, read
 from pgherd.ui.foretold import foretold, promise

@@ -7,8 +7,8 @@ import time
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 
-from pgherd.inspection.log_lines import LogLine, follow, last_lines, sources
-from pgherd.inspection.overview import find
+from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
+from pgherd.client.views.overview import find
 from pgherd.ui.visit import Page, Visit
 
 TAIL = 300

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.client.manifests.apply import change
+from pgherd.client.operations import requests
+from pgherd.client.operations.requests import go_on
+from pgherd.client.views.members import Members, look
+from pgherd.client.views.overview import find
+from pgherd.client.views.preview import Supposition, look_ahead
 from pgherd.errors import NotFound
-from pgherd.inspection import operations
-from pgherd.inspection.look_ahead import Supposition, look_ahead
-from pgherd.inspection.members import Members, look
-from pgherd.inspection.overview import find
-from pgherd.inspection.sending import change
-from pgherd.inspection.waiting import go_on
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.foretold import foretold
 from pgherd.ui.visit import Page, Visit, address, go_to
@@ -62,11 +62,11 @@ async def operation(visit: Visit) -> Page:
     )
     if wanted.needed and value not in choices:
         return Page("operation.html", {**content, "steps": None}, key)
-    manifest = operations.wish(session, key.name, word.capitalize(), {wanted.argument: value} if value else {})
+    manifest = requests.wish(session, key.name, word.capitalize(), {wanted.argument: value} if value else {})
     if visit.request.method == "POST":
-        await operations.request(session, key.name, manifest)
+        await requests.request(session, key.name, manifest)
         return go_to(address(key, "/history"))
-    ahead = await look_ahead(session, key.name, "", Supposition(operation=operations.as_operation(manifest)))
+    ahead = await look_ahead(session, key.name, "", Supposition(operation=requests.as_operation(manifest)))
     return Page("operation.html", {**content, **foretold(key, ahead)}, key)
 
 

@@ -8,13 +8,13 @@ from typing import Any
 from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.api.reference.fields import option_defaults
+from pgherd.client.permissions import Right
+from pgherd.client.session import Session
+from pgherd.client.settings import Settings, of_cluster
+from pgherd.client.views.checks import CheckState
+from pgherd.client.views.cluster_checks import installation
+from pgherd.client.views.operators import operators
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.inspection.checks import CheckState
-from pgherd.inspection.cluster_checks import installation
-from pgherd.inspection.operator_answers import operators
-from pgherd.inspection.rights import Right
-from pgherd.inspection.session import Session
-from pgherd.inspection.settings import Settings, of_cluster
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
 from pgherd.ui import herd
 from pgherd.ui.configuration_table import Setting, of_options

@@ -8,14 +8,14 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
+from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.recovery.archive import ArchiveContent, Window
+from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.restore import at_moment, require, with_archived_version, with_newest
+from pgherd.client.recovery.temporary_clone import USUAL, look_at, usual_name
+from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.inspection.archive import ArchiveContent, Window
-from pgherd.inspection.looks import USUAL, look_at, usual_name
-from pgherd.inspection.newest_wal import restorable_with
-from pgherd.inspection.overview import find
-from pgherd.inspection.restoring import at_moment, require, with_archived_version, with_newest
-from pgherd.inspection.yaml_text import dump
 from pgherd.ui import herd
 from pgherd.ui.change_preview import Draft
 from pgherd.ui.pages.editing import creation

@@ -1,0 +1,134 @@
+"""``pgherd look``: a copy of a cluster as it was at a moment, beside it, to read; it goes by itself.
+
+The operator makes the copy and ends it, so this program may be interrupted at any time.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import partial
+
+from pgherd.api.duration import parse_duration
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.cli.polling import tell_until
+from pgherd.client.manifests.apply import as_new, change, send
+from pgherd.client.objects import Object
+from pgherd.client.queries import rows
+from pgherd.client.recovery.archive import archive_content
+from pgherd.client.recovery.expiry import moment_of, told
+from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.restore import require, with_archived_version
+from pgherd.client.recovery.temporary_clone import READ_ONLY, USUAL, Effort, effort, look_at, usual_name
+from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.session import Session
+from pgherd.client.views.members import look as look_at_members
+from pgherd.client.views.members import readable
+from pgherd.client.views.overview import find
+from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.looks import UNTIL
+from pgherd.kube.resources import POSTGRESQLS
+
+
+@dataclass(frozen=True)
+class Look:
+    """``at`` as ``read_time`` takes it; empty: more time for the look that is there.
+    ``length`` is a Go duration. ``name`` of the look, by default NAME-look."""
+
+    at: str
+    length: str = ""
+    name: str = ""
+    wait: bool = True
+    dry_run: bool = False
+
+
+async def look(invocation: Invocation, name: str, wish: Look) -> None:
+    """Make the look, or give it more time. Raises PgherdError for a moment that the archive does not have."""
+    until = datetime.now(UTC) + _length(wish.length)
+    new = wish.name or usual_name(name)
+    async with invocation.session() as session:
+        present = await session.kube.find(POSTGRESQLS.whole().at(session.namespace, new))
+        if not wish.at:
+            await _extend(session, name, new, present, until)
+            return
+        moment = read_time(wish.at)
+        source = await find(session, name)
+        require(moment, await restorable_with(session, name, moment))
+        content = await archive_content(session, name)
+        manifest = look_at(with_archived_version(source, content), moment, new, until)
+        _foretell(manifest, effort(content, moment))
+        if wish.dry_run:
+            output.data(manifest, Format.YAML)
+            return
+        if present is not None:
+            cure = f"choose another name with --as, or pgherd delete {new}"
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: {cure}")
+        await send(session.kube, as_new(manifest))
+        if wish.wait:
+            output.note(f"it goes on without this command; pgherd logs {new} --follow shows more")
+            await tell_until(session, new, partial(_is_read_only, session, new))
+        _guide(name, manifest)
+
+
+def _length(text: str) -> timedelta:
+    """Raises PgherdError for what is no duration, or none that lies ahead."""
+    try:
+        length = parse_duration(text) if text else USUAL
+    except ValueError as error:
+        raise PgherdError(f"--for: {error}") from None
+    if length <= timedelta():
+        raise PgherdError("--for: the copy would go at once. Cure: pgherd delete ends one earlier")
+    return length
+
+
+async def _extend(session: Session, name: str, new: str, present: Object | None, until: datetime) -> None:
+    if present is None:
+        raise PgherdError(f"there is no postgresql {session.namespace}/{new}. Cure: name a moment with --at")
+    moment_of(present)
+    annotations = {UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")}
+    patch = {"metadata": {"annotations": annotations}}
+    await change(session.kube, POSTGRESQLS.at(session.namespace, new), patch, present)
+    _guide(name, await find(session, new))
+
+
+def _foretell(manifest: Object, needed: Effort | None) -> None:
+    """What is made and what it takes, on standard error."""
+    output.note(f"{manifest['metadata']['name']} {told(manifest)}")
+    output.note(f"it has one member and a volume of {manifest['spec']['volume']['size']}; nobody can write by default")
+    if needed is not None:
+        output.note(f"{readable(needed.stored)} of backup are read, and the WAL of {_span(needed.replayed)} after it")
+    if needed is not None and needed.seconds is not None:
+        output.note(
+            f"the backup alone took {_span(timedelta(seconds=needed.seconds))} to restore when it was proved; "
+            "the start of a pod and the replay of WAL take longer"
+        )
+
+
+def _span(length: timedelta) -> str:
+    seconds = int(length.total_seconds())
+    if seconds < 120:
+        return f"{seconds} s"
+    return f"{seconds // 60} min" if seconds < 7200 else f"{seconds / 3600:.1f} h"
+
+
+async def _is_read_only(session: Session, name: str) -> bool:
+    """Whether the server answers and its sessions only read."""
+    try:
+        members = await look_at_members(session, name)
+        if members.leader is None:
+            return False
+        return await rows(session, members.leader.name, members.superuser, f"SHOW {READ_ONLY}") == ["on"]
+    except Forbidden:
+        raise
+    except PgherdError:
+        return False
+
+
+def _guide(name: str, manifest: Object) -> None:
+    new = manifest["metadata"]["name"]
+    output.say(f"{new} {told(manifest)}")
+    output.say(f"look into it    pgherd psql {new}")
+    output.say(f"more time       pgherd look {name}{'' if new == usual_name(name) else f' --as {new}'} --for 4h")
+    output.say(f"end it earlier  pgherd delete {new}")

@@ -1,0 +1,65 @@
+"""Commands that change single fields of a cluster's manifest."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+import typer
+
+from pgherd.cli.arguments import DryRun, Name, Yes, invocation_of
+from pgherd.cli.invocation import run
+
+
+def set_fields(
+    context: typer.Context,
+    name: Name,
+    assignments: Annotated[
+        list[str], typer.Argument(metavar="FIELD=VALUE...", help="As volume.size=10Gi; FIELD- removes it.")
+    ],
+    yes: Yes = False,
+    dry_run: DryRun = False,
+) -> None:
+    """Change fields of a cluster: pgherd set NAME postgresql.parameters.work_mem=64MB."""
+    from pgherd.client.manifests.assignments import patch_of
+
+    change(context, name, patch_of(assignments), yes=yes, dry_run=dry_run)
+
+
+def scale(
+    context: typer.Context,
+    name: Name,
+    members: Annotated[int, typer.Argument(min=0, metavar="MEMBERS", help="How many there shall be.")],
+    yes: Yes = False,
+    dry_run: DryRun = False,
+) -> None:
+    """Change the number of members; the primary always stays."""
+    change(context, name, {"spec": {"numberOfInstances": members}}, yes=yes, dry_run=dry_run)
+
+
+def hibernate(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
+    """Put a cluster to sleep: no pods; volumes, Secrets and archive stay."""
+    from pgherd.cli import set_fields as set_fields_
+
+    run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
+
+
+def wake(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
+    """Start a cluster that sleeps, as it was."""
+    from pgherd.cli import set_fields as set_fields_
+
+    run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=False))
+
+
+def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:
+    """Show what a merge patch brings, ask, and send it."""
+    from pgherd.cli import set_fields as set_fields_
+
+    run(set_fields_.change(invocation_of(context), name, patch, set_fields_.ChangeOptions(yes, dry_run)))
+
+
+def add_to(app: typer.Typer) -> None:
+    """Register the commands."""
+    panel = "Changes of a cluster"
+    app.command("set", rich_help_panel=panel)(set_fields)
+    for command in (scale, hibernate, wake):
+        app.command(rich_help_panel=panel)(command)

@@ -1,0 +1,112 @@
+"""``pgherd connect``: how a client on this machine reaches the database, and a tunnel where there is no direct way.
+
+The tunnel leads each new connection to the member that is the primary then, so clients that connect again after a
+switchover reach the new one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from functools import partial
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.cli.psql import primary
+from pgherd.client.credentials import connection_strings
+from pgherd.client.session import Session
+from pgherd.client.views.members import Members, look
+from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
+from pgherd.kube.port_forward import forward
+from pgherd.kube.resources import PODS, SERVICES
+
+PORT = 5432
+REACHABLE_WITHIN = 1.0
+"""Seconds to find out whether the cluster's own address leads anywhere from here."""
+
+
+@dataclass(frozen=True)
+class ConnectOptions:
+    """``port`` 0: a tunnel only where it is needed, at a free port. ``replica``: to a member that only reads."""
+
+    port: int = 0
+    user: str = ""
+    database: str = "postgres"
+    replica: bool = False
+    form: Format = Format.TABLE
+
+
+async def connect(invocation: Invocation, name: str, options: ConnectOptions) -> None:
+    """Print the settings; with a tunnel, serve until the command is interrupted."""
+    async with invocation.session() as session:
+        members = await look(session, name)
+        await _target(session, name, members, options.replica)
+        service = await session.kube.get(
+            SERVICES.whole().at(session.namespace, f"{name}-repl" if options.replica else name)
+        )
+        address = str(service["spec"].get("clusterIP") or "")
+        if not options.port and await _is_open(address):
+            _tell(session, name, options, members.superuser, (address, PORT))
+            return
+        server = await asyncio.start_server(partial(_serve, session, name, options.replica), "127.0.0.1", options.port)
+        _tell(session, name, options, members.superuser, server.sockets[0].getsockname())
+        output.note("the tunnel is open until Ctrl-C")
+        async with server:
+            await server.serve_forever()
+
+
+async def _serve(
+    session: Session, name: str, replica: bool, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """One client. What goes wrong ends its connection, never the tunnel."""
+    try:
+        pod = await _target(session, name, await look(session, name, ask_patroni=False), replica)
+        await forward(session.kube, PODS.at(session.namespace, pod), PORT, reader, writer)
+    except (PgherdError, ConnectionError) as error:
+        output.note(f"a connection ended: {error}", style="yellow")
+    finally:
+        writer.close()
+
+
+async def _target(session: Session, name: str, members: Members, replica: bool) -> str:
+    """The pod that clients want. Raises PgherdError that says what there is instead."""
+    if not replica:
+        return await primary(session, name, members)
+    await find(session, name)
+    for row in members.rows:
+        if row.healthy and not row.leads:
+            return row.name
+    raise PgherdError(f"postgresql {session.namespace}/{name} has no healthy replica. Cure: pgherd status {name}")
+
+
+async def _is_open(address: str) -> bool:
+    if address in ("", "None"):
+        return False
+    try:
+        async with asyncio.timeout(REACHABLE_WITHIN):
+            _, writer = await asyncio.open_connection(address, PORT)
+    except OSError:
+        return False
+    writer.close()
+    return True
+
+
+def _tell(session: Session, name: str, options: ConnectOptions, superuser: str, place: tuple[str, int]) -> None:
+    """Every form that a client may want; the password stands in none of them."""
+    (host, port), user, database = place, options.user or superuser, options.database
+    inside = f"{name}-repl" if options.replica else name
+    facts = {
+        "host": host,
+        "port": port,
+        "database": database,
+        "user": user,
+        "password": f"pgherd password {name} -n {session.namespace} -U {user}",
+        **connection_strings(host, port, database, user),
+        "inside the cluster": f"{inside}.{session.namespace}.svc:{PORT}",
+    }
+    if options.form.for_programs:
+        output.data(facts, options.form)
+    else:
+        output.heading(f"postgresql {session.namespace}/{name}", facts)

@@ -1,0 +1,107 @@
+"""``pgherd delete``: it says where and what before it asks, and waits until the pods are gone."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.polling import leaving, until
+from pgherd.client.objects import Object, conditions_of
+from pgherd.client.session import Session
+from pgherd.client.views.members import look, pods_of, server_version
+from pgherd.client.views.overview import find
+from pgherd.client.views.preview import look_ahead
+from pgherd.errors import PgherdError
+from pgherd.kube.client import Preconditions
+from pgherd.kube.resources import POSTGRESQLS
+from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview
+
+GONE_WITHIN = 600.0
+
+
+@dataclass(frozen=True)
+class DeletionOptions:
+    """``yes``: do not ask. ``wait``: until the pods are gone. ``dry_run``: say what would go and what would stay."""
+
+    yes: bool = False
+    wait: bool = True
+    dry_run: bool = False
+
+
+async def delete(invocation: Invocation, name: str, options: DeletionOptions) -> None:
+    """Delete exactly the cluster that was shown, not a later one of the same name."""
+    async with invocation.session() as session:
+        resource = await find(session, name)
+        if options.dry_run:
+            _foretell(await _outlook(session, name))
+            return
+        if not options.yes:
+            confirm(await _question(session, name), yes=False)
+        labels = (await look(session, name, ask_patroni=False)).labels
+        archive = await _archive(session, name, resource)
+        only = Preconditions(uid=resource["metadata"]["uid"])
+        await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
+        if options.wait:
+            with leaving(f"the deletion of {session.namespace}/{name} goes on without this command"):
+                await await_end(session, resource, labels)
+        output.say(f"postgresqls.acid.zalan.do/{name} deleted")
+        if archive:
+            output.say(archive)
+
+
+async def _archive(session: Session, name: str, resource: Object) -> str:
+    """How the data come back, which nothing in the cluster tells afterwards; empty where there is no archive."""
+    if "Archiving" not in conditions_of(resource):
+        return ""
+    version = await server_version(await look(session, name)) or resource["spec"]["postgresql"]["version"]
+    uid, now = resource["metadata"]["uid"], datetime.now(UTC)
+    clone = f'{{cluster: {name}, uid: {uid}, timestamp: "{now:%Y-%m-%dT%H:%M:%S+00:00}"}}'
+    return f"its archive stays: a new cluster of PostgreSQL {version} gets the data by spec.clone: {clone}"
+
+
+async def _question(session: Session, name: str) -> str:
+    members = await look(session, name)
+    cluster = f"postgresql {session.namespace}/{name} on {session.server}"
+    try:
+        data = (await _outlook(session, name)).data
+    except PgherdError:  # without a configuration that can be read, say
+        data = "Its data are lost, unless the operator keeps volumes."
+    count = len(members.rows)
+    return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
+
+
+async def _outlook(session: Session, name: str) -> DeletionPreview:
+    ahead = await look_ahead(session, name, "")
+    return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
+
+
+def _foretell(outlook: DeletionPreview) -> None:
+    """Print it; nothing is deleted."""
+    if outlook.blocked is not None:
+        output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
+    for name in outlook.goes:
+        output.say(f"goes        {name}")
+    for name, reason in outlook.stays.items():
+        output.say(f"stays       {name}: {reason}")
+    output.say(outlook.data)
+
+
+async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:
+    """Until it is gone, and all pods with these labels. The StatefulSet that names them goes before them."""
+    name, uid = cluster["metadata"]["name"], cluster["metadata"]["uid"]
+    last_text = ""
+
+    async def gone() -> bool | None:
+        nonlocal last_text
+        resource = await session.kube.find(POSTGRESQLS.at(session.namespace, name))
+        left = sorted(pod.metadata.name for pod in await pods_of(session, name, labels)) if labels else []
+        if left and (text := f"waiting for {', '.join(left)}") != last_text:
+            output.note(text)
+            last_text = text
+        return True if (resource is None or resource.metadata.uid != uid) and not left else None
+
+    cure = f"Cure: is the operator running? pgherd status {name} shows what it waits for"
+    await until(gone, GONE_WITHIN, f"postgresql {name} is not gone after {GONE_WITHIN:.0f} s. {cure}")

@@ -1,0 +1,72 @@
+"""``pgherd explain`` and ``pgherd schema``: what a field or option means, for people and for editors."""
+
+from __future__ import annotations
+
+import json
+import sys
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.output import Format
+from pgherd.errors import PgherdError
+from pgherd.fields.explanation import Explanation, explain
+
+
+def show(path: str, config: str, form: Format) -> None:
+    """Print one explanation. Raises PgherdError for a path that does not exist."""
+    try:
+        explanation = explain(path, _defaults(config) if config else None)
+    except KeyError as error:
+        raise PgherdError(str(error.args[0])) from None
+    if form.for_programs:
+        output.data(_facts(explanation), form)
+        return
+    output.heading(
+        explanation.path,
+        {
+            "type": f"{explanation.type}{', required' if explanation.required else ''}",
+            "rule": "; ".join(explanation.rules),
+            "default": f"{explanation.default} ({explanation.origin})" if not explanation.required else "",
+            "a change": explanation.cost.value,
+        },
+    )
+    if explanation.description:
+        output.say()
+        output.say(explanation.description)
+    if explanation.fields:
+        output.say()
+        output.table(["FIELD", "TYPE"], list(explanation.fields.items()))
+
+
+def _defaults(config: str) -> dict[str, tuple[str, str]]:
+    """Those of a configuration in a file. Only they need the models, which take longer than the answer."""
+    from pgherd.api.reference.fields import option_defaults
+    from pgherd.client.settings import of_file
+
+    return option_defaults(of_file(config).config)
+
+
+def _facts(explanation: Explanation) -> dict[str, Any]:
+    return {
+        "path": explanation.path,
+        "type": explanation.type,
+        "required": explanation.required,
+        "rules": list(explanation.rules),
+        "default": explanation.default,
+        "origin": explanation.origin,
+        "cost": explanation.cost.value,
+        "description": explanation.description,
+        "fields": dict(explanation.fields),
+    }
+
+
+def schema(kind: str) -> None:
+    """Print the JSON Schema of a resource. Raises PgherdError for an unknown kind."""
+    from pgherd.api.reference.docs import json_schema
+    from pgherd.api.reference.fields import schemas
+
+    for name, (_, names) in schemas().items():
+        if kind.lower() in names:
+            sys.stdout.write(json.dumps(json_schema(name), indent=2, ensure_ascii=False) + "\n")
+            return
+    raise PgherdError(f"no resource is called {kind}. Cure: name one of {', '.join(schemas())}")

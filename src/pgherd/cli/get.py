@@ -1,0 +1,83 @@
+"""``pgherd get``: the columns of the definition, as kubectl prints them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.client.objects import Object, age, at_path, bad_news, conditions_of
+from pgherd.client.recovery.expiry import told
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.overview import find
+from pgherd.columns import POSTGRESQL_COLUMNS
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import POSTGRESQLS
+
+STATUS = ".status.PostgresClusterStatus"
+
+
+async def show(invocation: Invocation, names: list[str], everywhere: bool, form: Format) -> None:
+    """Print the named clusters of a namespace, or all."""
+    async with invocation.reading() as session:
+        clusters = await _find(session, names, everywhere)
+        if form.for_programs:
+            plain = [_without_managers(cluster) for cluster in clusters]
+            single = len(names) == 1
+            output.data(plain[0] if single else {"apiVersion": "v1", "kind": "List", "items": plain}, form)
+            return
+        if not clusters:
+            output.note(f"no clusters {'anywhere' if everywhere else f'in namespace {session.namespace}'}")
+            return
+        headers = [
+            *(["NAMESPACE"] if everywhere else []),
+            "NAME",
+            *(column.upper() for column, _, _ in POSTGRESQL_COLUMNS),
+        ]
+        headers += ["READY", "MESSAGE"] if form is Format.WIDE else []
+        output.table(headers, [_row(obj, everywhere, form) for obj in clusters])
+        for reason, count in _waiting(clusters).items():
+            output.note(f"{count} of them wait: {reason}", style="yellow")
+        for cluster in clusters:
+            if sentence := told(cluster):
+                output.note(f"{cluster['metadata']['name']} {sentence}")
+
+
+def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
+    """Why clusters wait for others → how many. One cause is one line, however many it holds up."""
+    conditions = (conditions_of(cluster).get("Progressing", {}) for cluster in clusters)
+    messages = (str(condition["message"]) for condition in conditions if condition.get("reason") == "OthersFirst")
+    return Counter(message.partition(": ")[2].partition("; pgherd now ")[0] for message in messages)
+
+
+async def _find(session: ReadingSession, names: list[str], everywhere: bool) -> list[dict[str, Any]]:
+    if names:
+        return [await find(session, name) for name in names]
+    objects = await session.kube.list(POSTGRESQLS.whole(), Selection("" if everywhere else session.namespace))
+    return sorted(objects, key=lambda cluster: (cluster["metadata"]["namespace"], cluster["metadata"]["name"]))
+
+
+def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
+    metadata = obj["metadata"]
+    cells = [*([metadata["namespace"]] if everywhere else []), metadata["name"]]
+    for _, kind, path in POSTGRESQL_COLUMNS:
+        value = _status(obj) if path == STATUS else at_path(obj, path)
+        cells.append(age(str(value)) if kind == "date" and value else "" if value is None else str(value))
+    if form is Format.WIDE:
+        conditions = conditions_of(obj)
+        ready = conditions.get("Ready", {})
+        cells += [ready.get("status", ""), "; ".join(bad_news(conditions))]
+    return cells
+
+
+def _status(obj: Object) -> object:
+    """``Running`` only says that the last change succeeded. A cluster that takes no writes shows the reason instead."""
+    word, ready = at_path(obj, STATUS), conditions_of(obj).get("Ready", {})
+    return ready.get("reason") if word == "Running" and ready.get("status") == "False" else word
+
+
+def _without_managers(obj: Mapping[str, Any]) -> dict[str, Any]:
+    return {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}

@@ -1,0 +1,35 @@
+"""``pgherd move``: new volumes of the class and size that the manifest names, for all members, one after another."""
+
+from __future__ import annotations
+
+from pgherd.api.quantity import parse
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.operations import OperationRequest, ask
+from pgherd.cli.psql import primary
+from pgherd.client.queries import rows
+from pgherd.client.session import Session
+from pgherd.client.views.members import look, readable
+from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
+
+BYTES = "SELECT sum(pg_database_size(oid)) + (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
+ROOM = 1.25
+"""Of what is used now: a volume that is full at once helps nobody."""
+
+
+async def move(invocation: Invocation, name: str, request: OperationRequest) -> None:
+    """Raises PgherdError when the data would not fit."""
+    async with invocation.session() as session:
+        await _require_room(session, name)
+    await ask(invocation, name, request)
+
+
+async def _require_room(session: Session, name: str) -> None:
+    size: str = (await find(session, name))["spec"]["volume"]["size"]
+    members = await look(session, name)
+    (used,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
+    if int(used) * ROOM > parse(size):
+        raise PgherdError(
+            f"databases and WAL have {readable(int(used))}, and spec.volume.size is {size}. "
+            "Cure: a size with a quarter more than they have"
+        )

@@ -1,0 +1,22 @@
+"""``pgherd now``: what waits for a maintenance window, or for a person's word, is done now."""
+
+from __future__ import annotations
+
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.output import say
+from pgherd.cli.plan import PlanOptions, show_one
+from pgherd.client.operations.requests import go_on
+from pgherd.client.views.overview import find
+
+
+async def let_go_on(invocation: Invocation, name: str, *, yes: bool, dry_run: bool) -> None:
+    """Show the steps, ask, and tell the operator."""
+    async with invocation.session() as session:
+        resource = await find(session, name)
+        facts = await show_one(session, name, PlanOptions(now=True))
+        if dry_run or not facts["steps"]:
+            return
+        if facts["impacts"]:
+            confirm(f"Do it now in {session.namespace}/{name} on {session.server}?", yes=yes)
+        until = await go_on(session, resource)
+    say(f"postgresqls.acid.zalan.do/{name}: nothing waits for a maintenance window until {until}")

@@ -1,0 +1,260 @@
+"""``pgherd plan``: all steps that the operator would take, in order, before any of them happens."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.client.manifests.apply import as_written
+from pgherd.client.manifests.files import postgresqls
+from pgherd.client.manifests.findings import findings
+from pgherd.client.session import Session
+from pgherd.client.views.preview import LookAhead, Supposition, look_ahead
+from pgherd.errors import KubernetesError, ManifestError, PgherdError
+from pgherd.facts.differences import differences
+from pgherd.forecast.durations import in_words
+from pgherd.forecast.forecast import Forecast, ForecastStep
+from pgherd.kube.resources import resource_of
+from pgherd.plan.plan import Plan
+from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
+
+
+@dataclass(frozen=True)
+class PlanOptions:
+    """How to show it. ``configuration`` is NAMESPACE/NAME, empty to find it. ``now``: as if nothing waited for a
+    maintenance window."""
+
+    reasons: bool = False
+    form: Format = Format.TABLE
+    configuration: str = ""
+    now: bool = False
+
+
+async def show(invocation: Invocation, name: str, options: PlanOptions) -> None:
+    """Print what the operator would do now; nothing is changed."""
+    async with invocation.session() as session:
+        await show_one(session, name, options)
+
+
+async def show_one(
+    session: Session, name: str, options: PlanOptions, patch: Mapping[str, Any] | None = None
+) -> dict[str, Any]:
+    """Print what the operator would do now, or after a merge patch of the manifest, and return it as plain data."""
+    return await show_supposed(session, name, options, Supposition(now=options.now, patch=patch))
+
+
+async def show_supposed(session: Session, name: str, options: PlanOptions, supposed: Supposition) -> dict[str, Any]:
+    """Print what the operator would do after the action that is ``supposed``, and return it as plain data."""
+    look = await look_ahead(session, name, options.configuration, supposed)
+    facts = await facts_of(session, look, options)
+    _show(facts, options)
+    return facts
+
+
+async def preview(invocation: Invocation, name: str, files: Sequence[str], options: PlanOptions) -> bool:
+    """Print what the operator would do after an apply of these files; whether that is anything.
+
+    Only the cluster ``name`` counts, if one is named. Raises PgherdError at the end when the operator would refuse a
+    manifest: that is another answer than "nothing to do".
+    """
+    would_act, refused = False, []
+    async with invocation.session() as session:
+        for manifest in _manifests(files, name):
+            namespace = invocation.namespace_of(manifest, session.namespace)
+            edited = as_written(manifest)
+            edited["metadata"]["namespace"] = namespace
+            facts = await preview_one(Session(session.kube, namespace), edited, options)
+            would_act = would_act or bool(facts["steps"])
+            refused += [facts["cluster"]] if facts["refused"] else []
+    if refused:
+        raise PgherdError(f"the operator would refuse {', '.join(refused)}, and leave what is there as it is")
+    return would_act
+
+
+async def preview_one(session: Session, manifest: Mapping[str, Any], options: PlanOptions) -> dict[str, Any]:
+    """Print what an apply of one manifest brings, in the session's namespace, and return it as plain data."""
+    look = await look_ahead(
+        session, manifest["metadata"]["name"], options.configuration, Supposition(manifest=manifest, now=options.now)
+    )
+    facts = await facts_of(session, look, options)
+    _show(facts, options)
+    return facts
+
+
+def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
+    """Raises PgherdError with line and cure of each fault that an apply would stop at."""
+    manifests = postgresqls(files)
+    chosen = [one for one in manifests if name in ("", (one.content.get("metadata") or {}).get("name"))]
+    if not chosen:
+        raise PgherdError(f"{', '.join(files)}: holds no postgresql {name}. Cure: name another file")
+    faults = [
+        f"\n  {one.place(fault)}: {fault}" for one in chosen for fault in findings(one.document, created=True).faults
+    ]
+    if faults:
+        raise PgherdError(f"this cannot be applied, so nothing is foretold:{''.join(faults)}")
+    return [one.content for one in chosen]
+
+
+def _show(facts: dict[str, Any], options: PlanOptions) -> None:
+    if options.form.for_programs:
+        output.data(facts, options.form)
+    else:
+        _print(facts, options)
+
+
+async def facts_of(session: Session, look: LookAhead, options: PlanOptions) -> dict[str, Any]:
+    """The forecast as plain data. ``pass`` is that of the operator in which a step comes: clients notice at most one
+    step of each."""
+    detailed = options.reasons or options.form.for_programs
+    plan, ahead = look.planned.plan, look.forecast
+    steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
+    return {
+        "cluster": str(plan.cluster),
+        "configuration": look.configuration,
+        "steps": [
+            {
+                "number": number,
+                "pass": forecast.number,
+                "step": forecast.step.describe(),
+                "subject": forecast.step.subject,
+                "impact": str(forecast.step.impact),
+                "reason": forecast.step.reason,
+                "seconds": forecast.seconds,
+                "begins": forecast.begins.strftime("%Y-%m-%dT%H:%M:%SZ") if forecast.begins else None,
+                "waitsFor": list(forecast.waits_for),
+                "changes": await _changes(session, forecast.step) if detailed and forecast.number == 1 else [],
+            }
+            for number, forecast in enumerate(steps, 1)
+        ],
+        **_totals(replace(ahead, steps=steps)),
+        "atOnce": _totals(look.at_once) if look.at_once is not None else None,
+        "heldBack": [
+            {"what": blocked.what, "because": blocked.because}
+            for blocked in (ahead.blocked if ahead.steps else plan.blocked)
+        ],
+        "waitsFor": list(dict.fromkeys(step.reason for step in plan.steps if isinstance(step, Wait))),
+        "refused": isinstance(look.planned.observed.manifest, ManifestError),
+        "faults": _faults(look, plan),
+        "notices": [notice.message for notice in look.planned.advice],
+        "heldParameters": {
+            fault.path: str(fault) for fault in (look.planned.context.held_parameters if look.planned.context else ())
+        },
+        "notHandled": list(look.planned.unhandled),
+        "notSeen": [*look.blind, *look.forecast.unforeseen],
+    }
+
+
+def _totals(forecast: Forecast) -> dict[str, Any]:
+    """Of all steps: what clients notice, and how many seconds it takes."""
+    return {
+        "impacts": _impacts([item.step for item in forecast.steps]),
+        "seconds": forecast.seconds,
+        "writePause": forecast.write_pause,
+    }
+
+
+def _impacts(steps: Sequence[Step]) -> dict[str, int]:
+    """What clients notice of all of it → how often."""
+    return dict(Counter(str(step.impact) for step in steps if step.impact not in (Impact.NONE, Impact.RELOAD)))
+
+
+def _noticed(facts: Mapping[str, Any]) -> str:
+    """What clients notice, and how long it takes."""
+    noticed = ", ".join(f"{impact} ({count})" for impact, count in facts["impacts"].items())
+    ends = facts["writePause"] and str(Impact.AWAY) not in facts["impacts"]
+    pause = f"; nobody can write for about {in_words(facts['writePause'])}" if ends else ""
+    length = f"all steps together take about {in_words(facts['seconds'])}"
+    return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"
+
+
+def _faults(look: LookAhead, plan: Plan) -> list[str]:
+    manifest = look.planned.observed.manifest
+    errors = [*([manifest] if isinstance(manifest, ManifestError) else []), *plan.faults]
+    return list(dict.fromkeys(str(fault) for error in errors for fault in error.faults))
+
+
+def _waits(steps: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    """What holds single steps back, and from when on those go on that wait for a window."""
+    begins = None
+    for step in steps:
+        if step["begins"] != begins:
+            begins = step["begins"]
+            opening = datetime.fromisoformat(begins)
+            yield f"from step {step['number']} on: not before {opening:%A %Y-%m-%d %H:%M} UTC"
+        for reason in step["waitsFor"]:
+            yield f"step {step['number']} waits: {reason}"
+
+
+async def _changes(session: Session, step: Step) -> list[str]:
+    """Field by field what a step changes, asked of the API server by a dry run."""
+    if isinstance(step, PatchDynamicConfiguration):
+        return [f"{path}: {_value(step.patch, path)}" for path in leaves(step.patch)]
+    if not isinstance(step, Apply) or not step.exists:
+        return []
+    resource = resource_of(step.manifest["kind"]).whole()
+    try:
+        before = await session.kube.get(resource.of(step.manifest))
+        after = await session.kube.apply(resource, step.manifest, dry_run=True)
+    except KubernetesError as error:
+        return [f"cannot be compared: {error}"]
+    return differences(step.manifest["kind"], before, after)
+
+
+def _value(patch: dict[str, Any], path: str) -> Any:
+    value: Any = patch
+    for part in _parts(patch, path):
+        value = value[part]
+    return "removed" if value is None else value
+
+
+def _parts(patch: dict[str, Any], path: str) -> list[str]:
+    """The keys of a dotted path; keys may hold dots themselves (``auto_explain.log_min_duration``)."""
+    for key, value in patch.items():
+        if path == key:
+            return [key]
+        if path.startswith(f"{key}.") and isinstance(value, dict):
+            return [key, *_parts(value, path[len(key) + 1 :])]
+    return []
+
+
+def _print(facts: dict[str, Any], options: PlanOptions) -> None:
+    steps = facts["steps"]
+    if not steps:
+        output.say(f"{facts['cluster']}: nothing to do")
+    elif options.reasons:
+        for step in steps:
+            impact = "" if step["impact"] == Impact.NONE else f"   [{step['impact']}]"
+            output.say(f"{step['number']:>2}  {step['step']}{impact}", style="bold")
+            output.say(f"    because {step['reason']}")
+            output.say(f"    takes about {in_words(step['seconds'])}")
+            for change in step["changes"]:
+                output.say(f"      {change}")
+    else:
+        rows = [[step["number"], step["step"], step["impact"], in_words(step["seconds"])] for step in steps]
+        output.table(["#", "STEP", "IMPACT", "ABOUT"], rows)
+    for sentence in _waits(steps):
+        output.say(sentence, style="yellow")
+    if steps:
+        output.say(_noticed(facts))
+    if facts["atOnce"] is not None:
+        output.say(f"with --now nothing waits for a window: {_noticed(facts['atOnce'])}")
+    for blocked in facts["heldBack"]:
+        output.say(f"held back   {blocked['what']}: {blocked['because']}", style="yellow")
+    for reason in facts["waitsFor"] if not steps else ():
+        output.say(f"waits for   {reason}")
+    for fault in facts["faults"]:
+        output.say(f"fault       {fault}", style="red")
+    for notice in facts["notices"]:
+        output.say(f"notice      {notice}", style="yellow")
+    if options.reasons:
+        for field in facts["notHandled"]:
+            output.say(f"not handled {field}")
+        output.say(f"settings    {facts['configuration']}")
+    for sentence in facts["notSeen"]:
+        output.note(f"not seen    {sentence}", style="yellow")

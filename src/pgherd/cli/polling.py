@@ -1,0 +1,74 @@
+"""Waiting for something on the API server: looked at again and again, with a deadline and a word about it.
+
+A command that ends while it waits says what it leaves behind: Ctrl-C ends the command, not what it has asked for.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import TypeVar
+
+from pgherd.cli.output import note
+from pgherd.client.objects import conditions_of
+from pgherd.client.session import Session
+from pgherd.client.views.members import look
+from pgherd.client.views.overview import find
+from pgherd.errors import Overloaded, PgherdError, Unreachable
+
+T = TypeVar("T")
+
+PAUSE, LONG_PAUSE = 0.3, 1.0
+
+
+async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str) -> T:
+    """The first answer of ``look`` that is not None. Raises PgherdError with ``otherwise`` after so many seconds.
+
+    A server that does not answer for a moment is asked again.
+    """
+    loop = asyncio.get_running_loop()
+    end = loop.time() + seconds
+    trouble = ""
+    while loop.time() < end:
+        try:
+            if (answer := await look()) is not None:
+                return answer
+            trouble = ""
+        except (Unreachable, Overloaded) as error:
+            trouble = f" ({error})"
+        await asyncio.sleep(PAUSE)
+    raise PgherdError(f"{otherwise}{trouble}")
+
+
+async def tell_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
+    """Print what the operator waits for, and how far members have copied their data, until this is ``reached``, however
+    long it takes."""
+    said: set[str] = set()
+    while True:
+        present: set[str] = set()
+        with suppress(Unreachable, Overloaded):
+            if await reached():
+                return
+            message = conditions_of(await find(session, cluster)).get("Progressing", {}).get("message")
+            members = (await look(session, cluster, ask_patroni=False)).rows
+            present = {str(message or ""), *(f"{row.name}: {row.copying}" for row in members if row.copying)} - {""}
+        for line in sorted(present - said):
+            note(f"  {line}")
+        said = present or said
+        await asyncio.sleep(LONG_PAUSE)
+
+
+async def is_ready(session: Session, cluster: str) -> bool:
+    """True if its primary is up, with the roles and databases of its manifest."""
+    return conditions_of(await find(session, cluster)).get("Ready", {}).get("status") == "True"
+
+
+@contextmanager
+def leaving(sentence: str, ended_by: type[BaseException] = asyncio.CancelledError) -> Iterator[None]:
+    """Say the sentence when the block does not get to its end; by default only when a person interrupts it."""
+    try:
+        yield
+    except ended_by:
+        note(sentence, style="yellow")
+        raise

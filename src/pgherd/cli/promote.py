@@ -1,0 +1,114 @@
+"""``pgherd promote``, ``pgherd demote`` and ``pgherd switchover --to-cluster``: which of two clusters takes writes.
+
+The wish is ``spec.standby`` in the manifests; the operator fulfils it once nothing is lost by it. This program changes
+the manifests and follows what comes of it. It may be ended at any time and called again: it goes on from what is there.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.operations import follow
+from pgherd.cli.polling import leaving, tell_until
+from pgherd.client.operations import requests
+from pgherd.client.queries import rows
+from pgherd.client.session import Session
+from pgherd.client.views.members import look
+from pgherd.client.views.overview import find
+from pgherd.errors import KubernetesError, PgherdError
+from pgherd.kube.resources import POSTGRESQLS
+
+
+async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
+    """Take ``spec.standby`` out of the manifest, and wait until the cluster takes writes."""
+    async with invocation.session() as session:
+        await find(session, name)
+        warning = " Its source is not asked: both may take writes from then on." if force else ""
+        confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}?{warning}", yes=yes)
+        await _set_source(session, name, None)
+        if force:
+            await _operate(session, name, "Promote")
+        await _wait(session, name, "f", "takes writes")
+
+
+async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
+    """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
+    async with invocation.session() as session:
+        await find(session, name)
+        loss = " What it has and the other lacks is lost." if force else ""
+        confirm(
+            f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
+            yes=yes,
+        )
+        await _set_source(session, name, source)
+        if force:
+            await _operate(session, name, "Demote")
+        await _wait(session, name, "t", f"follows {source}")
+
+
+async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) -> None:
+    """``other``, a standby cluster of ``name``, takes the writes, and ``name`` becomes its standby.
+
+    ``name`` stops first, so no row is lost; writes stop until ``other`` is promoted.
+    """
+    async with invocation.session() as session:
+        source, begun = await _source(session, other), await _source(session, name) == other
+        if source != name and not (begun and not source):
+            raise PgherdError(f"{other} is no standby cluster of {name}: its spec.standby.standby_host is not {name}")
+        confirm(
+            f"Let {other} take the writes of {session.namespace}/{name} on {session.server}, and {name} follow it? "
+            "Writes stop for about half a minute.",
+            yes=yes,
+        )
+        again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
+        with leaving(f"this has ended half-way: neither cluster may take writes. Cure: {again}", BaseException):
+            await _set_source(session, name, other)
+            await _wait(session, name, "t", f"follows {other}")
+            await _set_source(session, other, None)
+            await _wait(session, other, "f", "takes writes")
+        output.say(f"back again: pgherd switchover {other} --to-cluster {name}")
+
+
+async def _source(session: Session, name: str) -> str:
+    """The cluster of this namespace that its manifest says it follows, or another host; empty for none."""
+    standby = (await find(session, name))["spec"].get("standby") or {}
+    host = str(standby.get("standby_host") or "")
+    cluster, _, place = host.partition(".")
+    return cluster if place.partition(".")[0] in ("", session.namespace) else host
+
+
+async def _set_source(session: Session, name: str, source: str | None) -> None:
+    """Without one the section goes."""
+    patch: dict[str, Any] = {"spec": {"standby": {"standby_host": source} if source else None}}
+    await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
+
+
+async def _operate(session: Session, name: str, action: str) -> None:
+    await follow(session, await requests.request(session, name, requests.wish(session, name, action, {})))
+
+
+async def _wait(session: Session, name: str, in_recovery: str, what: str) -> None:
+    """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``."""
+
+    async def reached() -> bool:
+        members = await look(session, name)
+        if not members.leader or await _is_in_recovery(session, members.leader.name, members.superuser) != in_recovery:
+            return False
+        output.say(f"{members.leader.name} {what}")
+        return True
+
+    with leaving(f"the operator goes on without this command, until {session.namespace}/{name} {what}"):
+        await tell_until(session, name, reached)
+
+
+async def _is_in_recovery(session: Session, pod: str, user: str) -> str:
+    """Empty while the server does not answer. Patroni names the new role before the server has it."""
+    try:
+        (answer,) = await rows(session, pod, user, "SELECT pg_is_in_recovery()")
+    except KubernetesError:
+        raise
+    except PgherdError:
+        return ""
+    return answer

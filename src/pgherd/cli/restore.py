@@ -1,0 +1,81 @@
+"""``pgherd restore``: a moment of a cluster as a new cluster beside it, which itself stays as it is.
+
+The manifest that is made is an ordinary one with ``spec.clone``; ``--dry-run`` prints it, for whoever keeps manifests
+in Git.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from pgherd.api.manifest.names import name_of_copy
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.output import Format
+from pgherd.cli.polling import is_ready, leaving, tell_until
+from pgherd.client.manifests.apply import as_new, send
+from pgherd.client.objects import Object
+from pgherd.client.recovery.archive import archive_content
+from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.restore import at_moment, require, with_archived_version, without_blamed
+from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.session import Session
+from pgherd.client.views.members import look
+from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
+from pgherd.kube.resources import POSTGRESQLS
+
+
+@dataclass(frozen=True)
+class Restore:
+    """``at`` as ``read_time`` takes it; ``name`` of the new cluster, else NAME-then."""
+
+    at: str
+    name: str = ""
+    wait: bool = True
+    yes: bool = False
+    dry_run: bool = False
+
+
+async def startable(session: Session, source: Object) -> tuple[Object, Sequence[str]]:
+    """The source without the parameters with which its PostgreSQL does not start, and their names. Prints these."""
+    name = source["metadata"]["name"]
+    rows = (await look(session, name)).rows
+    reason = "" if any(row.healthy for row in rows) else "; ".join(row.trouble for row in rows)
+    usable, left_out = without_blamed(source, reason)
+    for parameter in left_out:
+        output.note(f"spec.postgresql.parameters.{parameter} is left out: PostgreSQL of {name} does not start with it")
+    return usable, left_out
+
+
+async def restore(invocation: Invocation, name: str, wish: Restore) -> None:
+    """Make the new cluster. Raises PgherdError for a moment that the archive does not have."""
+    moment = read_time(wish.at)
+    async with invocation.session() as session:
+        source = await find(session, name)
+        require(moment, await restorable_with(session, name, moment))
+        content = await archive_content(session, name)
+        usable, _ = await startable(session, source)
+        manifest = at_moment(with_archived_version(usable, content), moment, wish.name or name_of_copy(name, "-then"))
+        if wish.dry_run:
+            output.data(manifest, Format.YAML)
+            return
+        new = manifest["metadata"]["name"]
+        if new == name or await session.kube.find(POSTGRESQLS.of(manifest)) is not None:
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: choose another name with --as")
+        confirm(
+            f"Make {session.namespace}/{new} with the data of {name} at {moment:%Y-%m-%d %H:%M:%S%z}?", yes=wish.yes
+        )
+        await send(session.kube, as_new(manifest))
+        output.note(f"postgresql {session.namespace}/{new} is being made; {name} is not touched")
+        if wish.wait:
+            with leaving(f"the restore goes on without this command; pgherd status {new} shows how far it is"):
+                await tell_until(session, new, partial(is_ready, session, new))
+    if wish.wait:
+        output.say(f"{new} has the data of {moment:%Y-%m-%d %H:%M:%S%z} and takes writes")
+    else:
+        output.say(f"watch it      pgherd status {new}")
+    output.say(f"look into it  pgherd psql {new}")
+    output.say(f"remove it     pgherd delete {new}")

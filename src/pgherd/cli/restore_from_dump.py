@@ -1,0 +1,173 @@
+"""``pgherd restore --from-dump``: a logical backup becomes a new cluster.
+
+A Job restores the dump. It is made from the CronJob that wrote the dump, which has the program, the place and the keys
+of the store. So this command needs none of them, and the restore continues if the command is interrupted.
+
+The Job's success is not enough: an image that does not know how to restore would make another dump, and succeed. So
+the log has to name the dump that was restored.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import secrets
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from pgherd.api.manifest.names import name_of_copy
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.output import Format
+from pgherd.cli.polling import is_ready, leaving, tell_until
+from pgherd.client.manifests.apply import as_new, send
+from pgherd.client.recovery.restore import beside
+from pgherd.client.session import Session
+from pgherd.client.views.overview import find
+from pgherd.desired.labels import LOGICAL_BACKUP
+from pgherd.errors import Invalid, NotFound, Overloaded, PgherdError, Unreachable
+from pgherd.kube.client import LogOptions
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import CRON_JOBS, JOBS, PODS, POSTGRESQLS, STATEFUL_SETS
+
+PAUSE = 1.0
+LINES, LAST_LINES = 100, 10
+"""Lines of the Job's log that are read each time, and that an error repeats."""
+RESTORED = re.compile(r" pgherd_instance\.dump_restore: (\d+) is restored(?:: (.*))?")
+PROGRESS = re.compile(r" progress: (.*)")
+
+
+@dataclass(frozen=True)
+class DumpRestore:
+    """``dump``: ``latest``, or the seconds since 1970 that name it; ``name`` of the new cluster, by default
+    NAME-dump."""
+
+    dump: str
+    name: str = ""
+    yes: bool = False
+    dry_run: bool = False
+
+
+async def restore(invocation: Invocation, name: str, wish: DumpRestore) -> None:
+    """Make the new cluster and fill it. Raises PgherdError with what the dump's program complains about."""
+    async with invocation.session() as session:
+        source = await find(session, name)
+        jobs = await session.kube.list(CRON_JOBS.whole(), Selection(session.namespace))
+        job = backup_job(jobs, name)
+        new = wish.name or name_of_copy(name, "-dump")
+        manifest = beside(source, new)
+        if wish.dry_run:
+            output.data(manifest, Format.YAML)
+            return
+        if new == name or await session.kube.find(POSTGRESQLS.at(session.namespace, new)) is not None:
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: choose another name with --as")
+        confirm(f"Make {session.namespace}/{new} with the {wish.dump} logical backup of {name}?", yes=wish.yes)
+        await send(session.kube, as_new(manifest))
+        output.say(f"postgresql {session.namespace}/{new} is being made")
+        with leaving(f"{new} stays empty: nothing of the dump is restored. Cure: pgherd delete {new}", BaseException):
+            await tell_until(session, new, partial(is_ready, session, new))
+            statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, new))
+            restoring = restoring_job(job, new, _password(statefulset), wish.dump)
+            await session.kube.create(JOBS, restoring)
+        title = f"Job {restoring['metadata']['name']}"
+        output.say(f"{title} restores the dump")
+        with leaving(f"{title} goes on without this command"):
+            await _follow(session, restoring, new)
+    output.say(f"the dump is restored; look into it: pgherd psql {new}")
+
+
+def restoring_job(cron_job: Mapping[str, Any], target: str, password: Mapping[str, Any], dump: str) -> dict[str, Any]:
+    """The Job that a CronJob of logical backups would make, but for the other direction."""
+    template = json.loads(json.dumps(cron_job["spec"]["jobTemplate"]))
+    container = _dumping_container(cron_job["metadata"]["name"], template)
+    ours = {"LOGICAL_BACKUP_RESTORE": dump, "LOGICAL_BACKUP_RESTORE_INTO": target}
+    kept = [entry for entry in container["env"] if entry["name"] not in {*ours, "PGPASSWORD"}]
+    told = [{"name": name, "value": value} for name, value in ours.items()]
+    container["env"] = [*kept, *told, {"name": "PGPASSWORD", "valueFrom": dict(password)}]
+    metadata = {
+        "name": f"restore-{target}"[:50].rstrip("-") + f"-{secrets.token_hex(3)}",
+        "namespace": cron_job["metadata"]["namespace"],
+        "labels": (template.get("metadata") or {}).get("labels") or {},
+    }
+    spec = {**template["spec"], "backoffLimit": 0}
+    return {"apiVersion": JOBS.api_version, "kind": JOBS.kind, "metadata": metadata, "spec": spec}
+
+
+def backup_job(cron_jobs: Sequence[dict[str, Any]], cluster: str) -> dict[str, Any]:
+    """The CronJob that makes logical backups of this cluster. Raises PgherdError if there is none.
+
+    Other CronJobs of the cluster, as the one that proves base backups, have the same variable with its name.
+    """
+    for cron_job in cron_jobs:
+        if (cron_job["metadata"].get("labels") or {}).get("application") != LOGICAL_BACKUP:
+            continue
+        for container in cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]:
+            if {"name": "SCOPE", "value": cluster} in (container.get("env") or ()):
+                return cron_job
+    raise PgherdError(f"{cluster} has no logical backups. Cure: set spec.enableLogicalBackup to true")
+
+
+def _dumping_container(name: str, job: Mapping[str, Any]) -> dict[str, Any]:
+    """The container that works with dumps: a policy may have added others."""
+    containers: list[dict[str, Any]] = job["spec"]["template"]["spec"]["containers"]
+    for container in containers:
+        if any(entry["name"] == "SCOPE" for entry in container.get("env") or ()):
+            return container
+    raise PgherdError(f"{name} has no container with the variable SCOPE. Cure: restart the operator, which repairs it")
+
+
+def _password(statefulset: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Where the pods of the new cluster find their superuser's password."""
+    for container in statefulset["spec"]["template"]["spec"]["containers"]:
+        for entry in container.get("env") or ():
+            if entry["name"] == "PGPASSWORD_SUPERUSER":
+                source: Mapping[str, Any] = entry["valueFrom"]
+                return source
+    raise PgherdError("the pods of the new cluster name no Secret of their superuser")
+
+
+async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
+    """Print the progress until the Job has ended. Raises PgherdError unless it has restored a dump."""
+    name, container, told = job["metadata"]["name"], _dumping_container(job["metadata"]["name"], job), ""
+    outcome, lines = "", list[str]()
+    while True:
+        with suppress(Unreachable, Overloaded):
+            now = _outcome(await session.kube.get(JOBS.at(session.namespace, name)))
+            # After the question whether the Job has ended, so that the log is complete then.
+            lines, outcome = await _log(session, name, container["name"]), now
+            progress = [hit[1] for line in lines if (hit := PROGRESS.search(line))][-1:]
+            if progress and progress != [told]:
+                (told,) = progress
+                output.note(f"  {told}")
+        if outcome == "Failed":
+            cure = f"Cure: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
+            words = "\n".join(lines[-LAST_LINES:])
+            raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {cure}{words}")
+        if outcome:
+            if not any(RESTORED.search(line) for line in lines):
+                image = container.get("image", "")
+                cure = f"set logical_backup_docker_image to pgherd/postgres, pgherd delete {target}, and restore again"
+                raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. Cure: {cure}")
+            return
+        await asyncio.sleep(PAUSE)
+
+
+def _outcome(job: dict[str, Any]) -> str:
+    """``Complete`` or ``Failed``; empty while the Job runs."""
+    conditions = (job.get("status") or {}).get("conditions") or ()
+    ended = [entry["type"] for entry in conditions if entry["status"] == "True"]
+    return next((kind for kind in ("Failed", "Complete") if kind in ended), "")
+
+
+async def _log(session: Session, job: str, container: str) -> list[str]:
+    """The last lines of the Job's pods; none before a container has started."""
+    lines: list[str] = []
+    for pod in await session.kube.list(PODS, Selection(session.namespace, f"job-name={job}")):
+        options = LogOptions(container=container, tail=LINES)
+        with suppress(Invalid, NotFound):
+            lines += [line async for line in session.kube.logs(PODS.at(session.namespace, pod.metadata.name), options)]
+    return lines

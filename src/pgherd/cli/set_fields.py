@@ -1,0 +1,80 @@
+"""``pgherd set``, ``scale``, ``hibernate`` and ``wake``: single fields of a manifest, after a look at what they bring.
+
+What is sent names the version of the cluster that the forecast was made for, so that nothing else happens than was
+shown. Who keeps manifests in Git changes them there, too: GitOps puts the field back, and ``pgherd apply`` names it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.plan import PlanOptions, show_one
+from pgherd.client.manifests.apply import change as send
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.session import Session
+from pgherd.client.settings import readable
+from pgherd.client.views.overview import find
+from pgherd.desired.patroni.unusable_parameters import PARAMETERS
+from pgherd.errors import PgherdError
+from pgherd.facts.merge_patch import merged
+from pgherd.kube.resources import POSTGRESQLS
+
+
+@dataclass(frozen=True)
+class ChangeOptions:
+    """``dry_run``: only say what it brings."""
+
+    yes: bool = False
+    dry_run: bool = False
+
+
+async def change(invocation: Invocation, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> None:
+    """Change a cluster by a merge patch of its manifest."""
+    async with invocation.session() as session:
+        await change_one(session, name, patch, options)
+
+
+async def change_one(session: Session, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> None:
+    """Show the steps, ask where clients notice something or a part is held back, and send it.
+
+    Raises PgherdError for what cannot be used.
+    """
+    resource = await find(session, name)
+    wanted = merged(resource, patch)
+    if wanted == resource:
+        output.say(f"postgresql {session.namespace}/{name} has it so already")
+        return
+    config = await readable(session)
+    known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, wanted))
+    if faults := [str(fault) for fault in new if fault not in known]:
+        raise PgherdError(f"postgresql {session.namespace}/{name} is left as it is: {'; '.join(faults)}")
+    facts = await show_one(session, name, PlanOptions(), patch)
+    parameters = ((patch.get("spec") or {}).get("postgresql") or {}).get("parameters") or {}
+    held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
+    if faults := [*facts["faults"], *held]:
+        raise PgherdError(f"postgresql {session.namespace}/{name} is left as it is: {'; '.join(faults)}")
+    if options.dry_run:
+        return
+    if facts["impacts"] or facts["heldBack"]:
+        confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
+    await send(session.kube, POSTGRESQLS.at(session.namespace, name), patch, resource)
+    output.say(f"postgresqls.acid.zalan.do/{name} changed")
+
+
+async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, asleep: bool) -> None:
+    """``asleep``: put the cluster to sleep, else wake it."""
+    async with invocation.session() as session:
+        resource = await find(session, name)
+        if bool(resource["spec"].get("hibernated")) == asleep:
+            output.say(f"postgresql {session.namespace}/{name} {'sleeps' if asleep else 'is awake'} already")
+            return
+        await change_one(session, name, {"spec": {"hibernated": True if asleep else None}}, options)
+    if not options.dry_run:
+        output.say(
+            f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows it start'}"
+        )

@@ -1,0 +1,70 @@
+"""``pgherd status NAME``: one cluster on one screen."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.client.views.members import Members, readable
+from pgherd.client.views.overview import overview
+from pgherd.facts.unknown import Unknown
+
+
+async def show(invocation: Invocation, name: str, form: Format) -> None:
+    """Print it."""
+    async with invocation.reading() as session:
+        seen = await overview(session, name)
+    facts = seen.facts
+    if form.for_programs:
+        output.data(facts, form)
+        return
+    output.heading(f"postgresql {session.namespace}/{name}", facts["cluster"])
+    _conditions(facts["conditions"])
+    _members(seen.members, form)
+    operations = [
+        [operation["age"], operation["action"], operation["phase"], operation["message"]]
+        for operation in facts["operations"]
+    ]
+    if operations:
+        _section("operations", ["AGE", "OPERATION", "PHASE", "MESSAGE"], operations)
+    poolers = [[pooler["name"], pooler["pods"], pooler["address"], pooler["note"]] for pooler in facts["poolers"]]
+    if poolers:
+        _section("poolers", ["POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers)
+    _section(
+        "services", ["SERVICE", "TYPE", "ADDRESS", "PORTS"], [list(service.values()) for service in facts["services"]]
+    )
+    rows = [[event["age"], event["type"], event["reason"], event["message"]] for event in facts["events"]]
+    _section("events", ["AGE", "TYPE", "REASON", "MESSAGE"], rows)
+
+
+def _conditions(conditions: list[dict[str, Any]]) -> None:
+    rows = [
+        [condition.get("type"), condition.get("status"), condition.get("reason", ""), condition.get("message", "")]
+        for condition in conditions
+    ]
+    _section("conditions", ["CONDITION", "STATUS", "REASON", "MESSAGE"], rows)
+
+
+def _members(members: Members, form: Format) -> None:
+    headers = ["MEMBER", "ROLE", "STATE", "TIMELINE", "LAG", "READY", "NOTE"]
+    wide = form is Format.WIDE
+    headers += ["ADDRESS", "NODE", "PATRONI"] if wide else []
+    rows = []
+    for row in members.rows:
+        notes = [*filter(None, (row.trouble, row.copying)), *(["restart pending"] if row.pending_restart else [])]
+        cells: list[object] = [row.name, row.role or None, row.state or None, row.timeline, readable(row.lag)]
+        cells += ["yes" if row.healthy else "no", "; ".join(notes)]
+        rows.append([*cells, *([row.address, row.node, row.patroni] if wide else [])])
+    _section("members", headers, rows)
+    if rows and isinstance(members.view, Unknown):
+        output.note(f"members {members.view}", style="yellow")
+
+
+def _section(what: str, headers: list[str], rows: list[list[object]] | list[list[str]]) -> None:
+    output.say()
+    if rows:
+        output.table(headers, rows)
+    else:
+        output.say(f"no {what}")

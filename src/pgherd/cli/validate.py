@@ -1,0 +1,157 @@
+"""``pgherd validate``: manifests and configurations checked offline, for people and for CI.
+
+====  ===============================================================
+0     nothing is wrong; there may be warnings and notes
+1     an object has a fault, a part of a cluster would not be created,
+      or there is a warning and ``--strict`` is given
+====  ===============================================================
+
+Notes name what a manifest asks for and this version does not do yet. They never change the exit code: the manifest is
+right.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from pgherd.api.manifest.postgresql import subject_of
+from pgherd.cli.failures import FAILED
+from pgherd.client.manifests.files import ObjectInFile, files_of, objects
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.kinds import is_ours
+from pgherd.client.settings import Settings, defaults, is_configuration, of_file, parse
+from pgherd.errors import Fault, ManifestError, PgherdError
+
+
+class Severity(StrEnum):
+    ERROR = "error"
+    WARNING = "warning"
+    NOTE = "note"
+
+
+@dataclass(frozen=True)
+class Finding:
+    """One thing about one object. ``line`` counts from 1."""
+
+    file: str
+    line: int
+    subject: str
+    severity: Severity
+    fault: Fault
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}: {self.severity}: {self.fault}"
+
+    @property
+    def facts(self) -> dict[str, Any]:
+        """For programs."""
+        fault = self.fault
+        return {
+            "file": self.file,
+            "line": self.line,
+            "object": self.subject,
+            "severity": str(self.severity),
+            "path": fault.path,
+            "problem": fault.problem,
+            "value": fault.value,
+            "cure": fault.cure,
+        }
+
+
+@dataclass(frozen=True)
+class Report:
+    """``checked`` and ``passed_over`` count objects."""
+
+    findings: tuple[Finding, ...]
+    checked: int
+    passed_over: int
+    configuration: str
+
+    def count(self, severity: Severity) -> int:
+        return sum(finding.severity is severity for finding in self.findings)
+
+    @property
+    def facts(self) -> dict[str, Any]:
+        """For programs."""
+        return {
+            "valid": not self.count(Severity.ERROR),
+            "errors": self.count(Severity.ERROR),
+            "warnings": self.count(Severity.WARNING),
+            "notes": self.count(Severity.NOTE),
+            "checked": self.checked,
+            "passedOver": self.passed_over,
+            "configuration": self.configuration,
+            "findings": [finding.facts for finding in self.findings],
+        }
+
+
+def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> int:
+    """Print what was found; the exit code."""
+    report = examine(paths, config)
+    if form in ("json", "yaml"):
+        from pgherd.cli import output
+
+        output.data(report.facts, output.Format(form))
+    else:
+        for finding in report.findings:
+            sys.stdout.write(f"{finding}\n")
+        sys.stdout.write(_summary(report) + "\n")
+    bad = report.count(Severity.ERROR) + (report.count(Severity.WARNING) if strict else 0)
+    return FAILED if bad else 0
+
+
+def examine(paths: Sequence[str], config: str = "") -> Report:
+    """Check all objects of our kinds. Raises PgherdError for files that cannot be read or hold nothing of ours."""
+    manifests: list[ObjectInFile] = []
+    results: list[Finding] = []
+    for file in files_of(paths):
+        try:
+            manifests += objects(file)
+        except ManifestError as error:
+            results += [Finding(file, _line(fault), file, Severity.ERROR, fault) for fault in error.faults]
+    settings = of_file(config) if config else _among(manifests)
+    ours = [obj for obj in manifests if is_ours(obj.content) or not obj.kind or is_configuration(obj.content)]
+    if not ours and not results:
+        raise PgherdError(f"{', '.join(paths)}: holds nothing to check. Cure: name a file or folder with manifests")
+    for obj in ours:
+        result = findings(obj.document, settings.config)
+        results += [_finding(obj, Severity.ERROR, fault) for fault in (*result.faults, *result.skipped)]
+        results += [_finding(obj, Severity.WARNING, fault) for fault in result.remarks]
+        results += [_finding(obj, Severity.NOTE, fault) for fault in result.notes]
+    return Report(tuple(results), len(ours), len(manifests) - len(ours), settings.source)
+
+
+def _among(manifests: Sequence[ObjectInFile]) -> Settings:
+    """The only configuration of these files, if it can be used: the manifests beside it are meant for it."""
+    there = [manifest for manifest in manifests if is_configuration(manifest.content)]
+    if len(there) != 1:
+        return defaults(f"{len(there)} configurations are there, --config names one" if there else "")
+    try:
+        return Settings(parse(there[0].content, there[0].source), there[0].source, there[0].content)
+    except ManifestError:
+        return defaults(f"{there[0].source} has faults")
+
+
+def _finding(obj: ObjectInFile, severity: Severity, fault: Fault) -> Finding:
+    subject = subject_of(obj.content, obj.kind or "object")
+    return Finding(obj.source, obj.document.line(fault.path), subject, severity, fault)
+
+
+def _line(fault: Fault) -> int:
+    """Line of text that is not YAML, whose fault names ``line 3, column 7``."""
+    word = fault.path.partition(",")[0].removeprefix("line ")
+    return int(word) if word.isdigit() else 1
+
+
+def _summary(report: Report) -> str:
+    counts = [f"{report.checked} checked"]
+    counts += [f"{report.passed_over} of other kinds passed over"] if report.passed_over else []
+    errors, warnings = report.count(Severity.ERROR), report.count(Severity.WARNING)
+    counts += [f"{errors} error{'s' * (errors != 1)}", f"{warnings} warning{'s' * (warnings != 1)}"]
+    notes = report.count(Severity.NOTE)
+    counts += [f"{notes} note{'s' * (notes != 1)}"] if notes else []
+    return f"{', '.join(counts)} (settings: {report.configuration})"

@@ -1,0 +1,33 @@
+"""The credential Secrets of a cluster by role, read with the rights of whoever asks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from urllib.parse import quote
+
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.members import Members
+from pgherd.facts.config_and_storage import SecretObject
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import SECRETS
+
+
+async def credentials(session: ReadingSession, members: Members) -> dict[str, SecretObject]:
+    """Role → its Secret in the session's namespace. Raises Forbidden when Secrets may not be listed."""
+    selector = ",".join(f"{key}={value}" for key, value in sorted(members.labels.items()))
+    objects = await session.kube.list(SECRETS, Selection(session.namespace, selector))
+    return {
+        secret.data["username"].reveal(): secret
+        for secret in objects
+        if secret.data.get("username") and secret.data.get("password")
+    }
+
+
+def connection_strings(host: str, port: int, database: str, role: str) -> Mapping[str, str]:
+    """``URI`` (libpq), ``JDBC`` and ``environment``; the first two encode what an address cannot hold."""
+    user, path = quote(role, safe=""), quote(database, safe="")
+    return {
+        "URI": f"postgresql://{user}@{host}:{port}/{path}?sslmode=require",
+        "JDBC": f"jdbc:postgresql://{host}:{port}/{path}?user={user}&sslmode=require",
+        "environment": f"PGHOST={host} PGPORT={port} PGDATABASE={database} PGUSER={role} PGSSLMODE=require",
+    }

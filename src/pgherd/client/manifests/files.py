@@ -1,0 +1,148 @@
+"""Files on the command line → the objects in them, each with its lines.
+
+A folder stands for all its ``.yaml``, ``.yml`` and ``.json`` files, at any depth and in the order of their names; what
+begins with a dot is passed over. ``-`` is standard input. A ``List`` (or ``postgresqlList``) is the objects in it.
+"""
+
+from __future__ import annotations
+
+import codecs
+import re
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+from typing import Any, TextIO
+
+import yaml
+
+from pgherd.client.manifests.kinds import is_ours, type_fault
+from pgherd.client.manifests.line_numbers import Document, documents
+from pgherd.client.manifests.yaml_text import values
+from pgherd.errors import Fault, ManifestError, PgherdError
+
+SUFFIXES = frozenset({".yaml", ".yml", ".json"})
+UNREADABLE = "\ue0ff"
+"""Stands for a byte that is not UTF-8. No font has this character."""
+_ESCAPED = re.compile("[\udc80-\udcff]")
+
+
+@dataclass(frozen=True)
+class ObjectInFile:
+    """One object and the file that it stands in."""
+
+    source: str
+    document: Document
+
+    @property
+    def content(self) -> Any:
+        return self.document.content
+
+    @property
+    def kind(self) -> str:
+        """Empty for what has none."""
+        kind = self.content.get("kind") if isinstance(self.content, Mapping) else None
+        return kind if isinstance(kind, str) else ""
+
+    def place(self, fault: Fault) -> str:
+        """``file:line`` of a fault."""
+        return f"{self.source}:{self.document.line(fault.path)}"
+
+
+def read_text(file: str) -> str:
+    """The text of a file, or of standard input for ``-``: UTF-8, or UTF-16 with its mark, as PowerShell writes it.
+
+    Bytes of another encoding are accepted in comments. Raises PgherdError for a file that cannot be read, and
+    ManifestError with the line of other bytes that are not UTF-8.
+    """
+    try:
+        content = _content(sys.stdin) if file == "-" else Path(file).read_bytes()
+    except OSError as error:
+        raise PgherdError(f"{file}: {error.strerror}") from None
+    encoding = "utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+    try:
+        return content.decode(encoding)
+    except UnicodeDecodeError as error:
+        if encoding == "utf-8-sig" and (text := _with_readable_values(content)) is not None:
+            return text
+        line = content.count(b"\n", 0, error.start) + 1
+        cure = f"save the file as UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 {file}"
+        problem = f"holds the byte 0x{content[error.start]:02X}, which is not UTF-8 text"
+        raise ManifestError("standard input" if file == "-" else file, [Fault(f"line {line}", problem, cure)]) from None
+
+
+@cache
+def _content(stream: TextIO) -> bytes:
+    """All of standard input. A command may ask for it again, and it can be read only once."""
+    return stream.buffer.read()
+
+
+def _with_readable_values(content: bytes) -> str | None:
+    """The text, if all bytes that are not UTF-8 are in comments; there they become question marks."""
+    text = content.decode("utf-8", "surrogateescape")
+    marked = _ESCAPED.sub(UNREADABLE, text)
+    if UNREADABLE in text:
+        return None
+    try:
+        is_value = any(UNREADABLE in value for value in values(marked))
+    except yaml.YAMLError:
+        return None
+    return None if is_value else marked.replace(UNREADABLE, "?")
+
+
+def files_of(paths: Sequence[str]) -> list[str]:
+    """Folders replaced by the files in them, each file once."""
+    return list(dict.fromkeys(file for path in paths for file in _files(path)))
+
+
+def objects(file: str) -> list[ObjectInFile]:
+    """Everything in one file. Raises ManifestError for text that is not YAML."""
+    source = "standard input" if file == "-" else file
+    return [
+        ObjectInFile(source, content) for document in documents(read_text(file), source) for content in _flat(document)
+    ]
+
+
+def postgresqls(paths: Sequence[str]) -> list[ObjectInFile]:
+    """Every ``postgresql`` in these files and folders. Raises PgherdError if there is none, or a misspelled one."""
+    manifests = [manifest for file in files_of(paths) for manifest in objects(file)]
+    for manifest in manifests:
+        if is_ours(manifest.content) and (fault := type_fault(manifest.content)):
+            raise PgherdError(f"{manifest.place(fault)}: {fault}")
+    found = [manifest for manifest in manifests if manifest.kind == "postgresql"]
+    if not found:
+        raise PgherdError(f"{', '.join(paths)}: holds no postgresql. Cure: give a manifest, as examples/minimal.yaml")
+    return found
+
+
+def _files(path: str) -> Iterator[str]:
+    folder = Path(path)
+    if path == "-" or not folder.is_dir():
+        yield path
+        return
+    for file in sorted(folder.rglob("*")):
+        hidden = any(part.startswith(".") for part in file.relative_to(folder).parts)
+        if file.suffix in SUFFIXES and file.is_file() and not hidden:
+            yield str(file)
+
+
+def _flat(document: Document) -> Iterator[Document]:
+    content = document.content
+    kind = content.get("kind") if isinstance(content, Mapping) else None
+    if not str(kind).endswith("List") or not isinstance(content.get("items"), list):
+        yield document
+        return
+    for index, item in enumerate(content["items"]):
+        at = f"items[{index}]"
+        lines = {path[len(at) :].lstrip("."): line for path, line in document.lines.items() if _below(path, at)}
+        yield Document(item, lines, _faults_below(document.repeated, at), _faults_below(document.misread, at))
+
+
+def _faults_below(faults: Sequence[Fault], at: str) -> tuple[Fault, ...]:
+    """Those of one item, with their paths in it."""
+    return tuple(replace(fault, path=fault.path[len(at) :].lstrip(".")) for fault in faults if _below(fault.path, at))
+
+
+def _below(path: str, at: str) -> bool:
+    return path == at or path.startswith((f"{at}.", f"{at}["))

@@ -1,0 +1,175 @@
+"""Everything that can be said about one object without an API server: faults, and remarks that stop nothing.
+
+A manifest that passes every check of its fields is also built: what no builder can make of it is a fault, too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from pgherd.api.configuration.checks import unworkable_options
+from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices, unhandled_options
+from pgherd.api.configuration.configmap import keys
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.reading import default_configuration
+from pgherd.api.manifest.checks import check_postgresql, name_faults
+from pgherd.api.manifest.postgres_team import parse_postgres_team
+from pgherd.api.manifest.postgresql import parse_postgresql
+from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
+from pgherd.client.manifests.kinds import is_ours, type_fault
+from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_CURE, Document, is_template
+from pgherd.client.manifests.sizes import child_faults, object_faults
+from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
+from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
+from pgherd.errors import Fault, ManifestError
+from pgherd.fields.suggestions import nearest
+
+if TYPE_CHECKING:
+    from pgherd.desired.context import Context
+
+
+@dataclass(frozen=True)
+class Findings:
+    """``faults``: the object cannot be used as it is. ``remarks``: it works, and not quite as written.
+
+    ``notes``: what it asks for and this version does not do yet, in the words of the condition. ``skipped``: parts of a
+    cluster that are not created, although the cluster is.
+    """
+
+    faults: tuple[Fault, ...] = ()
+    remarks: tuple[Fault, ...] = ()
+    notes: tuple[Fault, ...] = ()
+    skipped: tuple[Fault, ...] = ()
+
+
+def findings(document: Document, config: OperatorConfiguration | None = None, *, created: bool = False) -> Findings:
+    """Check one object; of a kind that is not ours only that it is an object with a name.
+
+    ``created``: it is a cluster that exists, which may keep what no new one could have.
+    """
+    obj = document.content
+    if not isinstance(obj, Mapping):
+        return Findings((Fault("", "is not an object", "write a mapping: apiVersion, kind, metadata, spec"),))
+    if missing := tuple(_missing(obj)):
+        return Findings((*document.repeated, *missing))
+    if fault := type_fault(obj):
+        return Findings((*document.repeated, fault))
+    if oversized := tuple(object_faults(obj)):
+        return Findings(oversized)
+    kind = str(obj["kind"])
+    if (is_ours(obj) or is_configuration(obj)) and (template := helm_expression(obj)):
+        return Findings((template,))
+    try:
+        result = _of_kind(obj, config or default_configuration(), created=created)
+    except ManifestError as error:
+        result = Findings(error.faults)
+    named = {fault.path for fault in result.faults}
+    return Findings(
+        (*document.repeated, *_without_templates(result.faults)),
+        (
+            *document.misread,
+            *(fault for fault in unknown_keys(obj, kind) if fault.path not in named),
+            *result.remarks,
+        ),
+        () if result.faults else result.notes,
+        result.skipped,
+    )
+
+
+def _without_templates(faults: tuple[Fault, ...]) -> Iterator[Fault]:
+    """The faults, but one only for all values that Helm has still to fill in."""
+    templates = [fault for fault in faults if is_template(fault.value)]
+    if templates:
+        yield Fault(templates[0].path, TEMPLATE, TEMPLATE_CURE, templates[0].value)
+    yield from (fault for fault in faults if fault not in templates)
+
+
+def _missing(obj: Mapping[str, Any]) -> Iterator[Fault]:
+    for key, example in (("apiVersion", "apiVersion: acid.zalan.do/v1"), ("kind", "kind: postgresql")):
+        if not isinstance(obj.get(key), str):
+            yield Fault(key, "is required", f"write {example}")
+    metadata = obj.get("metadata")
+    if not isinstance(metadata, Mapping) or not isinstance(metadata.get("name"), str):
+        yield Fault("metadata.name", "is required", "name the object")
+
+
+def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:
+    kind = str(obj["kind"])
+    if kind == "postgresql":
+        return _postgresql(obj, config, created=created)
+    if kind == "PostgresTeam":
+        parse_postgres_team(obj)
+    elif is_configuration(obj):
+        prefix = "data." if kind == CONFIG_MAP else "configuration."
+        content: Mapping[str, Any] = obj.get(prefix[:-1]) or {}
+        settings = parse(obj, kind)
+        notes, faults = unhandled_options(settings), unworkable_options(settings)
+        remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in (*notes, *faults)]
+        remarks += _unknown_options(content) if kind == CONFIG_MAP else []
+        placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
+        return Findings(next(placed), tuple(remarks), next(placed))
+    return Findings()
+
+
+def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:
+    from pgherd.client.manifests.offline import all_manifests, offline_context
+    from pgherd.desired.advice.advice import advice
+    from pgherd.desired.patroni.unusable_parameters import unusable_parameters
+    from pgherd.desired.unhandled import unhandled_fields
+
+    manifest = parse_postgresql(obj)
+    faults = list(dict.fromkeys([*name_faults(manifest, config), *check_postgresql(manifest, config, created=created)]))
+    faults += [*useless_switches(obj), *metadata_faults(obj)]
+    context = offline_context(manifest, config)
+    if not faults:
+        try:
+            faults = [fault for child in all_manifests(context) for fault in child_faults(child)]
+            faults += [unusable.fault for unusable in unusable_parameters(context)]
+        except ManifestError as error:
+            faults = list(error.faults)
+    notices = advice(context)
+    skipped = [notice.fault for notice in notices if notice.skips and notice.fault.path.startswith("spec.")]
+    remarks = [notice.fault for notice in notices if notice.fault not in skipped]
+    remarks += time_zone_remarks(manifest)
+    for fault, is_certain in _database_faults(context):
+        (skipped if is_certain else remarks).append(fault)
+    notes = [Fault(field.path, field.missing) for field in unhandled_fields(manifest)]
+    return Findings(tuple(faults), tuple(remarks), tuple(notes), tuple(skipped))
+
+
+def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:
+    """Databases that are not created, in the words of the plan, and whether that is certain.
+
+    Only the cluster knows its infrastructure roles. Where the configuration names some, an owner that is no role of the
+    manifest is doubted only if a role of the manifest has a similar name. Without a configuration nothing is known of
+    them.
+    """
+    from pgherd.desired.databases.databases import similar_role, wanted_databases
+    from pgherd.desired.databases.infrastructure_roles import role_definitions
+    from pgherd.desired.databases.roles import wanted_roles
+
+    roles = wanted_roles(context)
+    for fault in wanted_databases(context, roles).faults:
+        is_misspelled = not fault.value or bool(similar_role(fault.value, roles))
+        if is_misspelled or not role_definitions(context.config):
+            yield fault, is_misspelled or context.config != default_configuration()
+
+
+def _placed(fault: Fault, prefix: str) -> Fault:
+    """A path of an option as it is written in this form."""
+    path = fault.path if prefix == "configuration." else fault.path.rpartition(".")[2]
+    return Fault(prefix + path, fault.problem, fault.cure, fault.value)
+
+
+def _unknown_options(data: Mapping[str, Any]) -> list[Fault]:
+    out = []
+    for key in data:
+        if key in RENAMED_OPTIONS:
+            out.append(Fault(f"data.{key}", "was renamed and is ignored", f"write {RENAMED_OPTIONS[key]}"))
+        elif key not in keys() and key not in REMOVED_OPTIONS:
+            near = nearest(str(key), keys())
+            cure = f"did you mean {near}?" if near else "remove it"
+            out.append(Fault(f"data.{key}", "is not an option and is ignored", cure))
+    return out

@@ -1,0 +1,1 @@
+"""Requests to the operator: operations, approvals and personal logins."""

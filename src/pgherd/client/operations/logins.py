@@ -1,0 +1,72 @@
+"""Asking for a login of one's own: for the command line and the console alike."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import secrets
+from dataclasses import dataclass
+
+from pgherd.client.operations.certificate_request import certificate_request
+from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.key import Key
+from pgherd.facts.logins import SIGNER, SUBJECT, LoginRequest
+from pgherd.facts.secret import Secret
+from pgherd.facts.verifiers import SCRAM
+from pgherd.kube.client import Kube
+from pgherd.kube.resources import LOGIN_REQUESTS
+from pgherd.postgres.passwords import draw_password, make_verifier
+
+LOOK = 0.3
+WITHIN = 60.0
+"""Seconds for the operator to answer."""
+
+
+@dataclass(frozen=True)
+class GivenLogin:
+    """``role`` logs in with ``password``; ``message`` says until when, and why with these rights."""
+
+    role: str
+    password: Secret
+    message: str
+
+
+async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
+    """Draw a password, send its verifier, and wait for the answer. The password stays here.
+
+    Raises PgherdError with the operator's reason when it says no, and when nobody answers.
+    """
+    password = draw_password()
+    verifier = await make_verifier("", password, SCRAM)
+    pem = certificate_request(SUBJECT.format(cluster=cluster, verifier=verifier.reveal()))
+    request = {
+        "apiVersion": LOGIN_REQUESTS.api_version,
+        "kind": LOGIN_REQUESTS.kind,
+        "metadata": {"name": f"pgherd-login-{secrets.token_hex(6)}"},
+        "spec": {
+            "request": base64.b64encode(pem.encode()).decode(),
+            "signerName": SIGNER,
+            "usages": ["client auth"],
+            "expirationSeconds": 3600,
+        },
+    }
+    try:
+        made = await kube.create(LOGIN_REQUESTS, request)
+        answered = await _answer(kube, made, within)
+    except Forbidden as refusal:
+        cure = "ask for the right to create and get certificatesigningrequests, and to create postgresqls/login"
+        raise PgherdError(f"{refusal}. Cure: {cure}") from None
+    verdict = next(iter(answered.status.conditions))
+    if verdict.type != "Approved":
+        raise PgherdError(f"no login for {answered.spec.username}: {verdict.message}")
+    return GivenLogin(verdict.message.partition(" may log in")[0], password, verdict.message)
+
+
+async def _answer(kube: Kube, request: LoginRequest, within: float) -> LoginRequest:
+    ref = LOGIN_REQUESTS.at("", request.metadata.name)
+    for _ in range(max(1, int(within / LOOK))):
+        present = await kube.get(ref)
+        if present.is_answered:
+            return present
+        await asyncio.sleep(LOOK)
+    raise PgherdError(f"no operator has answered {ref} within {within:.0f} s. Cure: pgherd doctor")

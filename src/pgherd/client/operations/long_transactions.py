@@ -1,0 +1,36 @@
+"""Transactions that will not have ended by themselves when the primary changes, so that they are cut off."""
+
+from __future__ import annotations
+
+import json
+
+from pgherd.client.queries import rows
+from pgherd.client.session import Session
+from pgherd.client.views.members import Members
+from pgherd.errors import PgherdError
+from pgherd.forecast.durations import in_words
+
+# Clients of a pooler get five seconds to end theirs; whoever takes twice as long is not about to.
+QUERY = """
+SELECT json_build_array(pid, extract(epoch FROM clock_timestamp() - xact_start)::int, usename, datname)
+FROM pg_stat_activity
+WHERE backend_type = 'client backend' AND xact_start < clock_timestamp() - interval '10 s' AND pid <> pg_backend_pid()
+ORDER BY xact_start LIMIT 20
+"""
+
+
+async def long_transactions(session: Session, members: Members) -> list[str]:
+    """A sentence for each, the oldest first; one that says why where nobody can be asked."""
+    leader = members.leader
+    if leader is None:
+        return []
+    try:
+        found = await rows(session, leader.name, members.superuser, QUERY)
+    except PgherdError as error:
+        return [f"which transactions are cut off is not known: {error}"]
+    sentences = []
+    for row in found:
+        pid, seconds, role, database = json.loads(row)
+        since = in_words(float(seconds))
+        sentences.append(f"a transaction of {role!r} in {database!r}, open for {since} (pid {pid}), is cut off")
+    return sentences

@@ -1,0 +1,93 @@
+"""Asking for an operation, and following it: for the command line and the console alike (decision 8)."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import AsyncIterator, Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+import msgspec
+
+from pgherd.api.windows import OPEN_UNTIL
+from pgherd.client.manifests.apply import change
+from pgherd.client.objects import Object
+from pgherd.client.session import ReadingSession, Session
+from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
+from pgherd.facts import decoding
+from pgherd.facts.operations import PostgresOperation
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
+from pgherd.plan.windows import OPEN_FOR
+
+BEGINS_WITHIN = 600
+"""Seconds after which a wish of a person that could not begin is given up."""
+
+
+def wish(session: Session, cluster: str, action: str, arguments: Mapping[str, str]) -> dict[str, Any]:
+    """The operation as it is created."""
+    return {
+        "apiVersion": POSTGRES_OPERATIONS.api_version,
+        "kind": POSTGRES_OPERATIONS.kind,
+        "metadata": {"name": f"{cluster}-{action.lower()}-{secrets.token_hex(3)}", "namespace": session.namespace},
+        "spec": {
+            "cluster": cluster,
+            "action": action,
+            "arguments": {name: value for name, value in arguments.items() if value},
+            "startingDeadlineSeconds": BEGINS_WITHIN,
+        },
+    }
+
+
+def as_operation(manifest: Mapping[str, Any]) -> PostgresOperation:
+    """The manifest as the planner sees it, for a forecast."""
+    return decoding.decode(PostgresOperation, msgspec.json.encode(manifest))
+
+
+async def request(session: Session, cluster: str, manifest: Mapping[str, Any]) -> PostgresOperation:
+    """Create the operation. Raises PgherdError with the way around where the kind is missing or not allowed."""
+    around = f"or use Patroni's own tool in a pod: kubectl exec {cluster}-0 -- patronictl"
+    try:
+        return await session.kube.create(POSTGRES_OPERATIONS, manifest)
+    except ReadOnly:
+        raise
+    except NotFound as error:
+        raise PgherdError(f"{error}. Cure: pgherd crd | kubectl apply --server-side -f -; {around}") from None
+    except Forbidden as error:
+        right = "ask for the right to create postgresoperations.pgherd.io"
+        raise Forbidden(f"{error}. Cure: {right}; {around}", code=error.code) from None
+
+
+async def progress(session: Session, operation: PostgresOperation) -> AsyncIterator[PostgresOperation]:
+    """The operation each time it is looked at, until it has ended. Raises PgherdError when somebody deletes it."""
+    ref = POSTGRES_OPERATIONS.at(session.namespace, operation.metadata.name)
+    while True:
+        present = await session.kube.find(ref)
+        if present is None:
+            raise PgherdError(f"{ref} was deleted before it ended")
+        yield present
+        if present.is_finished:
+            return
+
+
+async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOperation]:
+    """All operations of a cluster, the newest first; none where the kind is missing or may not be read."""
+    try:
+        objects = await session.kube.list(POSTGRES_OPERATIONS, Selection(session.namespace))
+    except (NotFound, Forbidden):
+        return []
+    mine = [operation for operation in objects if operation.spec.cluster == cluster]
+    return sorted(mine, key=lambda operation: operation.metadata.creation_timestamp or "", reverse=True)
+
+
+def opening() -> dict[str, str]:
+    """The annotation that says "now", good for an hour."""
+    return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
+
+
+async def go_on(session: Session, seen: Object) -> str:
+    """Write it on a cluster whose manifest is still as it was ``seen``; returns until when it counts."""
+    annotation = opening()
+    ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])
+    await change(session.kube, ref, {"metadata": {"annotations": annotation}}, seen)
+    return annotation[OPEN_UNTIL]

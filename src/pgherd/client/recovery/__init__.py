@@ -1,0 +1,1 @@
+"""Archives, restores, temporary clones, and recovery of single tables and databases."""

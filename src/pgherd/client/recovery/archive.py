@@ -1,0 +1,143 @@
+"""The content of a cluster's archive, as the archive itself reports it.
+
+A program in a member's pod reads the archive: it has the keys, so the user needs none. The program needs no server, so
+it also works while PostgreSQL does not start. If no container runs, a pod is made for it
+(:mod:`pgherd.client.recovery.archive_pod`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from pgherd.client.recovery import walg
+from pgherd.client.recovery.archive_pod import read_archives
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER, look
+from pgherd.errors import KubernetesError, PgherdError
+from pgherd.facts.pods import Pod
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.resources import PODS
+
+STEADY_AFTER = timedelta(minutes=6)
+"""Kubernetes starts a container that always fails at least every five minutes."""
+PATIENCE = 300.0
+"""Seconds: an archive may hold a million files."""
+
+
+@dataclass(frozen=True)
+class Window:
+    """Every moment from ``start`` to ``end`` can be restored; the positions say the same as PostgreSQL writes them."""
+
+    start: datetime
+    end: datetime
+    start_lsn: str = ""
+    end_lsn: str = ""
+
+
+@dataclass(frozen=True)
+class ArchiveContent:
+    """``backups``: the facts of each base backup, the oldest first. Between two ``windows`` WAL is missing; None where
+    nobody can say which moments can be restored. ``uid``: for ``spec.clone.uid``."""
+
+    backups: Sequence[Mapping[str, Any]]
+    windows: Sequence[Window] | None
+    uid: str = ""
+
+
+class NoProgram(PgherdError):
+    """The pod has no program of ours that reads an archive."""
+
+
+async def archive_content(session: Session, name: str) -> ArchiveContent:
+    """Read it. Raises PgherdError when there is no archive."""
+    pod = await _reader(session, name)
+    if not pod:
+        archives = await read_archives(session, name)
+        return _content(archives[0]) if archives else ArchiveContent((), ())
+    try:
+        backups, windows = await asyncio.gather(_ask(session, pod, "list"), _ask(session, pod, "window"))
+    except NoProgram as lacking:
+        return ArchiveContent(await _ask_walg(session, pod, lacking), None)
+    return ArchiveContent(backups, as_windows(windows))
+
+
+async def archives_of_deleted(session: Session, name: str) -> Sequence[ArchiveContent]:
+    """The archives of all clusters that had this name, the one with the newest data first. Raises PgherdError."""
+    return tuple(map(_content, await read_archives(session, name, deleted=True)))
+
+
+def _content(archive: Mapping[str, Any]) -> ArchiveContent:
+    return ArchiveContent(archive["backups"], as_windows(archive["windows"]), archive["uid"])
+
+
+async def restorable(session: Session, name: str) -> Sequence[Window]:
+    """Only the windows."""
+    pod = await _reader(session, name)
+    return (
+        as_windows(await _ask(session, pod, "window")) if pod else (await archive_content(session, name)).windows or ()
+    )
+
+
+def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
+    """As ``pgarchive window --json`` prints them."""
+    return tuple(
+        Window(
+            datetime.fromisoformat(window["start"]),
+            datetime.fromisoformat(window["end"]),
+            window.get("startLsn", ""),
+            window.get("endLsn", ""),
+        )
+        for window in answer
+    )
+
+
+async def _reader(session: Session, name: str) -> str:
+    """A pod whose container runs, empty if there is none. First a healthy replica: the primary has other work.
+
+    A container that ended a short time ago may end again before it answers, so it does not count.
+    """
+    members = await look(session, name)
+    steady = {pod.metadata.name for pod in members.pods if _is_steady(pod)}
+    rows = [row for row in members.rows if row.healthy or row.name in steady]
+    return min(rows, key=lambda row: (not row.healthy, row.leads)).name if rows else ""
+
+
+def _is_steady(pod: Pod) -> bool:
+    container = pod.container(CONTAINER)
+    if container is None or container.state.running is None:
+        return False
+    ended = container.last_state.terminated
+    since = datetime.fromisoformat(ended.finished_at) if ended is not None and ended.finished_at else None
+    return since is None or datetime.now(UTC) - since > STEADY_AFTER
+
+
+async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
+    command = Command(["pgarchive", verb, "--json"], CONTAINER, timeout=PATIENCE, reads=True)
+    try:
+        done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+    except KubernetesError as error:
+        raise NoProgram(
+            f"{pod} cannot read the archive ({error}). Only pods of pgherd's own image have the program for it"
+        ) from None
+    if done.exit_code:
+        complaint = done.stderr.decode("utf-8", "replace").strip().removeprefix("pgarchive: ")
+        raise PgherdError(f"{pod} cannot read the archive: {complaint}")
+    answer: list[dict[str, Any]] = json.loads(done.stdout)
+    return answer
+
+
+async def _ask_walg(session: Session, pod: str, lacking: NoProgram) -> list[dict[str, Any]]:
+    """In a pod of the reference's image. Raises ``lacking`` when it has no WAL-G either."""
+    command = Command(walg.LIST, CONTAINER, timeout=PATIENCE, reads=True)
+    try:
+        done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+        if done.exit_code:
+            raise lacking
+        return walg.backups(done.stdout)
+    except (KubernetesError, ValueError, KeyError):
+        raise lacking from None

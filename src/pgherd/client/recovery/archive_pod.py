@@ -1,0 +1,151 @@
+"""Reads the archive of a cluster in which no container of PostgreSQL runs, with a pod that lives for some seconds.
+
+The pod is like a member in all that leads to the archive: image, account, environment, Secrets. It has none of the
+labels by which services and Patroni find members, and no volume of its own. The user's own rights make it, so these
+have to allow pods; it ends by itself if this program dies.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER
+from pgherd.errors import KubernetesError, NotFound, PgherdError
+from pgherd.facts.pods import Pod, troubles
+from pgherd.kube.client import LogOptions
+from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
+
+PROGRAM = "read-archive"
+ENDS_WITHIN = 300
+"""Seconds: an archive may hold a million files."""
+PAUSE = 0.3
+_OF_ITS_OWN = frozenset({"emptyDir", "secret", "configMap", "projected"})
+"""Kinds of volumes that several pods can have. Credentials of the archive are among them."""
+_OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION", "PGPASSWORD_SUPERUSER", "PGPASSWORD_STANDBY"})
+"""The archive needs none of them, and the Secrets go with the cluster."""
+_PLACEMENT = ("serviceAccountName", "tolerations", "nodeSelector", "imagePullSecrets", "securityContext")
+
+Archive = Mapping[str, Any]
+"""``uid``, ``major``, ``backups`` and ``windows``, as the program prints them."""
+
+
+async def read_archives(session: Session, name: str, *, deleted: bool = False) -> Sequence[Archive]:
+    """The archives of a cluster, the one with the newest data first.
+
+    ``deleted``: those of all clusters that had this name. Raises PgherdError with the reason when they cannot be read.
+    """
+    template = await _template(session, name, deleted=deleted)
+    reader = f"{name[:40]}-archive-{secrets.token_hex(3)}"
+    metadata: dict[str, Any] = {"name": reader, "namespace": session.namespace, "labels": {"application": "pgherd"}}
+    if not deleted:
+        owner = await session.kube.get(POSTGRESQLS.at(session.namespace, name))
+        owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
+        metadata["ownerReferences"] = [owned]
+    command = [PROGRAM, *(["--deleted"] if deleted else [])]
+    manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
+    await session.kube.create(PODS, manifest)
+    try:
+        ended = await _ended(session, reader)
+        last = await _last_line(session, reader)
+    finally:
+        await session.kube.delete(PODS.at(session.namespace, reader), grace=0)
+    if ended.status.phase != "Succeeded":
+        reason = last.partition("ERROR root: ")[2] or "; ".join(troubles(ended)) or ended.status.message
+        raise PgherdError(f"the archive of {name} cannot be read: {reason}")
+    archives: list[Archive] = json.loads(last)
+    return archives
+
+
+def pod_spec(template: Mapping[str, Any], command: Sequence[str]) -> dict[str, Any]:
+    """From the ``spec`` of a member's template."""
+    member = next(one for one in template["containers"] if one["name"] == CONTAINER)
+    volumes = [_optional(volume) for volume in template.get("volumes") or () if _OF_ITS_OWN & volume.keys()]
+    mounted = {volume["name"] for volume in volumes}
+    kept = ("image", "imagePullPolicy", "envFrom", "securityContext")
+    container = {
+        **{key: member[key] for key in kept if key in member},
+        "name": "archive",
+        "command": list(command),
+        "env": [entry for entry in member.get("env") or () if entry["name"] not in _OF_THE_SERVER],
+        "volumeMounts": [mount for mount in member.get("volumeMounts") or () if mount["name"] in mounted],
+        "resources": {"requests": {"cpu": "10m", "memory": "100Mi"}, "limits": {"cpu": "1", "memory": "500Mi"}},
+    }
+    return {
+        **{key: template[key] for key in _PLACEMENT if key in template},
+        "restartPolicy": "Never",
+        "activeDeadlineSeconds": ENDS_WITHIN,
+        "terminationGracePeriodSeconds": 1,
+        "containers": [container],
+        "volumes": volumes,
+    }
+
+
+def _optional(volume: Mapping[str, Any]) -> dict[str, Any]:
+    """The same volume, empty if its object is gone: the Secret with the server's certificate goes with the cluster."""
+    return {
+        key: {**value, "optional": True} if key in ("secret", "configMap") else value for key, value in volume.items()
+    }
+
+
+async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[str, Any]:
+    """Of the StatefulSet, or else as the operator would make it."""
+    if not deleted:
+        try:
+            statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
+        except NotFound:
+            pass
+        else:
+            live: Mapping[str, Any] = statefulset["spec"]["template"]["spec"]
+            return live
+    # It reads the configuration and plans, which most commands need not.
+    from pgherd.client.views.preview import NOTHING_CHANGED, Supposition, look_ahead
+    from pgherd.desired.pods.statefulset import desired_statefulset
+
+    supposed = Supposition(manifest=_any_cluster(session.namespace, name)) if deleted else NOTHING_CHANGED
+    context = (await look_ahead(session, name, "", supposed)).planned.context
+    if context is None:
+        raise PgherdError(f"the manifest of {name} cannot be used. Cure: pgherd status {name}")
+    made: Mapping[str, Any] = desired_statefulset(context)["spec"]["template"]["spec"]
+    return made
+
+
+def _any_cluster(namespace: str, name: str) -> dict[str, Any]:
+    """What all clusters of the operator have in common leads to the archive."""
+    return {
+        "apiVersion": "acid.zalan.do/v1",
+        "kind": POSTGRESQLS.kind,
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {
+            "teamId": name.partition("-")[0],
+            "numberOfInstances": 1,
+            "volume": {"size": "1Gi"},
+            "postgresql": {"version": "18"},
+        },
+    }
+
+
+async def _last_line(session: Session, reader: str) -> str:
+    """Empty for a program that did not start."""
+    try:
+        lines = [line async for line in session.kube.logs(PODS.at(session.namespace, reader), LogOptions())]
+    except KubernetesError:
+        return ""
+    return next((line for line in reversed(lines) if line.strip()), "")
+
+
+async def _ended(session: Session, reader: str) -> Pod:
+    """The pod when its program has ended. Raises PgherdError when it does not start, or takes too long."""
+    deadline = asyncio.get_running_loop().time() + ENDS_WITHIN
+    while asyncio.get_running_loop().time() < deadline:
+        pod = await session.kube.get(PODS.at(session.namespace, reader))
+        if pod.status.phase in ("Succeeded", "Failed"):
+            return pod
+        if found := "; ".join(troubles(pod)):
+            raise PgherdError(f"the pod that reads the archive does not start: {found}")
+        await asyncio.sleep(PAUSE)
+    raise PgherdError(f"the archive was not read within {ENDS_WITHIN} s")

@@ -1,0 +1,119 @@
+"""A whole database of a look into the past, brought back into the living cluster.
+
+Invariant: nothing that lives is touched, and no half database bears a name that somebody could take for a whole one. It
+is filled under a name that only this run knows, so nothing else can be dropped when it fails, and renamed when it is
+complete: to its own name if that is free, else to one with the moment in it.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+from dataclasses import dataclass
+from datetime import datetime
+
+from pgherd.client.queries import conninfo, rows
+from pgherd.client.recovery.transfer import Server, copy, identifier, literal, require_room
+from pgherd.client.views.members import CONTAINER
+from pgherd.errors import PgherdError
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.resources import PODS
+
+_SIZE = "SELECT pg_catalog.to_json(pg_catalog.pg_database_size(oid)) FROM pg_catalog.pg_database WHERE datname = {name}"
+# What the database is as a whole (encoding, owner, settings, privileges), without what is in it, for one connection.
+_HEADER = r"""
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+pg_dump -d "$1" --create --schema-only -Fc -f "$folder/dump"
+pg_restore --create -l -f "$folder/all" "$folder/dump"
+grep -E "^[0-9]+; [0-9]+ [0-9]+ ([A-Z ]+ - )?DATABASE " "$folder/all" > "$folder/list"
+pg_restore --create -L "$folder/list" -f "$folder/header" "$folder/dump"
+sed '/^\\/d' "$folder/header"
+"""
+LONG = 600.0
+LONGEST_BEGINNING = 40
+"""Bytes of a database's name that are kept in a longer one: PostgreSQL cuts names off after 63 bytes, and what is left
+could be the name of the database that lives."""
+
+
+@dataclass(frozen=True)
+class LostDatabase:
+    """``beside``: its own name is taken by the one that lives, so it comes as ``aside``."""
+
+    name: str
+    aside: str
+    beside: bool
+    size: int
+
+    @property
+    def place(self) -> str:
+        """Its name from now on, unless somebody takes that meanwhile."""
+        return self.aside if self.beside else self.name
+
+
+def longer(name: str, ending: str) -> str:
+    """A name for another database that begins like this one."""
+    return name.encode()[:LONGEST_BEGINNING].decode(errors="ignore") + ending
+
+
+async def find_database(look: Server, living: Server, name: str, moment: datetime) -> LostDatabase:
+    """Raises PgherdError when the look lacks it, or it was brought back already."""
+    size = await look.ask(_SIZE.format(name=literal(name)))
+    if size is None:
+        raise PgherdError(f"{look.cluster} has no database {name}. Cure: pgherd psql {look.cluster} -- -l lists them")
+    aside = longer(name, f"_then_{moment:%Y%m%d_%H%M%S}")
+    if await living.ask(_SIZE.format(name=literal(aside))) is not None:
+        raise PgherdError(f"database {aside} is in {living.cluster} already. Cure: drop it to have it anew")
+    beside = await living.ask(_SIZE.format(name=literal(name))) is not None
+    return LostDatabase(name, aside, beside, size)
+
+
+async def bring_database(look: Server, living: Server, database: LostDatabase) -> str:
+    """Returns its name from now on. Raises PgherdError, and then there is no new database."""
+    await require_room(living, database.size)
+    unfinished = longer(database.name, f"_unfinished_{secrets.token_hex(4)}")
+    header = renamed(await _header(look, database.name), database.name, unfinished)
+    dump = await look.script('exec pg_dump -d "$1"', conninfo(database.name))
+    try:
+        await _run(living, header)
+        await copy(look, living.of(unfinished), dump)
+        return await _finished(living, unfinished, database)
+    except BaseException:
+        await _statement(living, f"DROP DATABASE IF EXISTS {identifier(unfinished)} WITH (FORCE)")
+        raise
+
+
+async def _finished(living: Server, unfinished: str, database: LostDatabase) -> str:
+    """Give it its name. An application may have made a database of that name while this one was filled."""
+    taken = await living.ask(_SIZE.format(name=literal(database.place))) is not None
+    name = database.aside if taken else database.place
+    await _statement(living, f"ALTER DATABASE {identifier(unfinished)} RENAME TO {identifier(name)}")
+    return name
+
+
+def renamed(header: str, name: str, other: str) -> str:
+    """The statements about a database, for one of another name."""
+    written = rf"DATABASE (?:{re.escape(identifier(name))}|{re.escape(name)})(?=[ ;])"
+    return re.sub(written, lambda _: f"DATABASE {identifier(other)}", header)
+
+
+async def _header(look: Server, name: str) -> str:
+    command = Command(await look.script(_HEADER, conninfo(name)), CONTAINER, timeout=LONG)
+    done = await execute(look.session.kube, PODS.at(look.session.namespace, look.pod), command)
+    if done.exit_code:
+        raise PgherdError(f"pg_dump in {look.pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
+    return done.stdout.decode()
+
+
+async def _run(living: Server, text: str) -> None:
+    """Statements that want no transaction around them."""
+    argv = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", living.user]
+    argv += ["-d", conninfo(living.database), "-f", "-"]
+    command = Command(argv, CONTAINER, text.encode(), timeout=LONG)
+    done = await execute(living.session.kube, PODS.at(living.session.namespace, living.pod), command)
+    if done.exit_code:
+        raise PgherdError(f"{living.pod} refused the new database: {done.stderr.decode('utf-8', 'replace').strip()}")
+
+
+async def _statement(living: Server, text: str) -> None:
+    await rows(living.session, living.pod, living.user, text, "postgres")

@@ -1,0 +1,251 @@
+"""One table of a look into the past, brought back into the living cluster.
+
+Invariant: nothing that lives is touched. Where the table is gone it comes back to its place, with owner, privileges,
+indexes, sequences and triggers, and with the foreign keys from and to it, which are checked without stopping writers.
+Where a table of its name lives, it comes beside it, into a schema named for the moment; there it has neither foreign
+keys nor triggers, and is no partition, because with them a copy would take part in what the application does.
+
+pg_dump names a table by its schema, so the look moves its own table into a schema of that name first, and back
+afterwards. A run that died in between is found out by where the table is.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from pgherd.client.queries import conninfo
+from pgherd.client.recovery.transfer import PATIENCE, Server, copy, identifier, literal, require_room
+from pgherd.errors import PgherdError
+
+# What a table takes along beside its partitions: (name, kind) of links that other tables may have lost with it.
+_TABLE = """
+SELECT pg_catalog.json_build_object(
+  'schema', n.nspname, 'name', c.relname, 'kind', c.relkind,
+  'owner', pg_catalog.pg_get_userbyid(c.relowner), 'schemaOwner', pg_catalog.pg_get_userbyid(n.nspowner),
+  'size', (SELECT pg_catalog.sum(pg_catalog.pg_total_relation_size(p)) FROM parts p),
+  'parts', (SELECT pg_catalog.json_agg(pg_catalog.json_build_array(pn.nspname, pc.relname)) FROM parts p
+            JOIN pg_catalog.pg_class pc ON pc.oid = p JOIN pg_catalog.pg_namespace pn ON pn.oid = pc.relnamespace),
+  'links', (SELECT pg_catalog.json_agg(pg_catalog.json_build_array(
+              k.conrelid::pg_catalog.regclass::text, k.conname, pg_catalog.pg_get_constraintdef(k.oid)) ORDER BY k.oid)
+            FROM pg_catalog.pg_constraint k
+            WHERE k.contype = 'f' AND k.conparentid = 0 AND c.oid IN (k.conrelid, k.confrelid)),
+  'statistics', (SELECT pg_catalog.json_agg(pg_catalog.pg_get_statisticsobjdef(s.oid) ORDER BY s.oid)
+                 FROM pg_catalog.pg_statistic_ext s WHERE s.stxrelid = c.oid),
+  'parent', (SELECT i.inhparent::pg_catalog.regclass::text FROM pg_catalog.pg_inherits i
+             WHERE i.inhrelid = c.oid AND c.relispartition),
+  'bound', pg_catalog.pg_get_expr(c.relpartbound, c.oid),
+  'attached', (SELECT pg_catalog.json_agg(x.relname) FROM pg_catalog.pg_index i
+               JOIN pg_catalog.pg_class x ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND x.relispartition),
+  'publications', (SELECT pg_catalog.json_agg(DISTINCT pg_catalog.quote_ident(b.pubname))
+                   FROM pg_catalog.pg_publication_rel r JOIN pg_catalog.pg_publication b ON b.oid = r.prpubid
+                   WHERE r.prrelid IN (SELECT p FROM parts)),
+  'views', (SELECT pg_catalog.json_agg(DISTINCT r.ev_class::pg_catalog.regclass::text)
+            FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_rewrite r ON r.oid = d.objid
+            WHERE d.classid = 'pg_catalog.pg_rewrite'::pg_catalog.regclass
+              AND d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
+              AND d.refobjid = c.oid AND r.ev_class <> c.oid))
+FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {oid}
+"""
+_PARTS = (
+    "WITH parts(p) AS (SELECT {oid}::pg_catalog.oid"
+    " UNION SELECT relid::pg_catalog.oid FROM pg_catalog.pg_partition_tree({oid}::pg_catalog.regclass))"
+)
+# As parse_ident reads it: in lower case without quotes.
+_NAMED_SO = """
+SELECT pg_catalog.json_agg(pg_catalog.format('%I.%I', n.nspname, c.relname) ORDER BY n.nspname)
+FROM pg_catalog.parse_ident({name}) AS given, pg_catalog.pg_class c
+  JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname !~ '^(pg_|information_schema$)'
+  AND c.relname = given[pg_catalog.cardinality(given)]
+"""
+_EXISTS = "SELECT pg_catalog.to_json(pg_catalog.to_regclass({name}) IS NOT NULL)"
+_HAS_SCHEMA = "SELECT pg_catalog.to_json(pg_catalog.to_regnamespace({name}) IS NOT NULL)"
+
+# Definition, data, then indexes and constraints, without what is left out.
+_DUMP = """
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+database=$1 without=$2
+shift 2
+section() {
+  name=$1
+  shift
+  pg_dump -d "$database" --section="$name" -Fc -f "$folder/dump" "$@"
+  pg_restore -l -f "$folder/all" "$folder/dump"
+  grep -Ev "^[0-9]+; [0-9]+ [0-9]+ ($without) " "$folder/all" > "$folder/list"
+  pg_restore -L "$folder/list" -f - "$folder/dump"
+}
+section pre-data "$@"
+pg_dump -d "$database" --section=data "$@"
+section post-data "$@"
+"""
+_LINKS = "FK CONSTRAINT"
+_SIGNS, _ESCAPED = r"[][.{}()*+?^$|\\]", r"\\\g<0>"
+"""Signs of a name that mean something to ``grep -E``."""
+_OF_A_COPY = f"{_LINKS}|TRIGGER|STATISTICS"
+
+
+@dataclass(frozen=True)
+class LostTable:
+    """A table as the look has it. ``facts`` as the catalogue says it; ``place`` is the schema that it comes into."""
+
+    facts: dict[str, Any]
+    place: str
+    beside: bool
+
+    @property
+    def origin(self) -> str:
+        """Its name in the past."""
+        return f"{self.facts['schema']}.{self.facts['name']}"
+
+    @property
+    def name(self) -> str:
+        """Its name from now on."""
+        return f"{self.place}.{self.facts['name']}"
+
+    @property
+    def size(self) -> int:
+        return int(self.facts["size"] or 0)
+
+
+@dataclass(frozen=True)
+class BroughtTable:
+    """``links`` are statements that the living cluster refused, each with its words; ``views`` used the table then,
+    ``publications`` sent it to subscribers."""
+
+    size: int
+    links: tuple[tuple[str, str], ...] = ()
+    views: tuple[str, ...] = ()
+    publications: tuple[str, ...] = ()
+
+
+def schema_of(moment: datetime) -> str:
+    """Where tables come that are still there."""
+    return f"then_{moment:%Y%m%d_%H%M%S}"
+
+
+async def _databases(look: Server) -> list[str]:
+    """The others."""
+    query = """SELECT pg_catalog.json_agg(datname ORDER BY datname) FROM pg_catalog.pg_database
+      WHERE datallowconn AND NOT datistemplate AND datname <> pg_catalog.current_database()"""
+    return await look.ask(query) or []
+
+
+async def find_table(look: Server, living: Server, text: str, moment: datetime) -> LostTable:
+    """``text``: as one writes it in SQL. Raises PgherdError when the look lacks it, or it was brought back already."""
+    aside = schema_of(moment)
+    facts = await _facts(look, text)
+    if facts is None:
+        moved = f"{aside}.{text.rpartition('.')[2]}"
+        if (facts := await _facts(look, moved)) is None:
+            cure = (
+                await _elsewhere(look, text) or f"pgherd psql {look.cluster} -d {look.database} -c '\\dt *.*' lists all"
+            )
+            raise PgherdError(f"{look.cluster} has no table {text} in database {look.database}. Cure: {cure}")
+    if facts["schema"] == aside:  # an earlier run died
+        home = text.rpartition(".")[0].strip('"') or "public"
+        await look.run(*_moves(facts["parts"], home))
+        facts = await _facts(look, identifier(home, facts["name"]))
+        assert facts is not None
+    beside = await living.ask(_EXISTS.format(name=literal(identifier(facts["schema"], facts["name"]))))
+    if beside and await living.ask(_EXISTS.format(name=literal(identifier(aside, facts["name"])))):
+        raise PgherdError(f"{aside}.{facts['name']} is in {living.cluster} already. Cure: drop it to have it anew")
+    return LostTable(facts, aside if beside else facts["schema"], beside)
+
+
+async def _elsewhere(look: Server, text: str) -> str:
+    """The options that name tables of this name in other schemas, then in other databases; empty if there are none."""
+    for database in (look.database, *await _databases(look)):
+        there = look.of(database)
+        if found := await there.ask(_NAMED_SO.format(name=literal(text))):
+            where = "" if database == look.database else f" --dbname {shlex.quote(database)}"
+            return " or ".join(f"--table {shlex.quote(name)}{where}" for name in found)
+    return ""
+
+
+async def bring_table(look: Server, living: Server, table: LostTable) -> BroughtTable:
+    """Raises PgherdError, and then nothing was changed."""
+    await require_room(living, table.size)
+    if not table.beside:
+        size = await _copy(look, living, table, table.facts["parts"], _LINKS)
+        lost = (tuple(table.facts[kind] or ()) for kind in ("views", "publications"))
+        return BroughtTable(size, await _link(living, table), *lost)
+    await look.run(f"CREATE SCHEMA IF NOT EXISTS {identifier(table.place)}", *_moves(table.facts["parts"], table.place))
+    moved = [(table.place, name) for _, name in table.facts["parts"]]
+    try:
+        return BroughtTable(await _copy(look, living, table, moved, _OF_A_COPY))
+    finally:
+        await look.run(*(_move(table.place, name, schema) for schema, name in table.facts["parts"]))
+
+
+async def _facts(server: Server, text: str) -> dict[str, Any] | None:
+    """With the usual search path, as whoever typed the name has it."""
+    find = f"SELECT pg_catalog.to_json(pg_catalog.to_regclass({literal(text)})::pg_catalog.oid::pg_catalog.int8)"
+    oid = await server.ask(f"RESET search_path; {find}")
+    if oid is None:
+        return None
+    found: dict[str, Any] = await server.ask(_PARTS.format(oid=oid) + _TABLE.format(oid=oid))
+    return found
+
+
+async def _copy(look: Server, living: Server, table: LostTable, parts: Sequence[Sequence[str]], without: str) -> int:
+    first = ""
+    if not await living.ask(_HAS_SCHEMA.format(name=literal(identifier(table.place)))):
+        owner = table.facts["owner"] if table.beside else table.facts["schemaOwner"]
+        first = f"CREATE SCHEMA {identifier(table.place)} AUTHORIZATION {identifier(owner)};"
+    words = [word for part in parts for word in ("-t", identifier(*part))]
+    dump = await look.script(_DUMP, conninfo(look.database), f"{without}{_attachments(table)}", *words)
+    return await copy(look, living, dump, first, _attach(table))
+
+
+def _attachments(table: LostTable) -> str:
+    """Of a partition, what pg_dump would begin with: to attach it, where only indexes that it still lacks could be."""
+    if not table.facts["parent"]:
+        return ""
+    names = [table.facts["name"], *(table.facts["attached"] or ())]
+    place, *escaped = (re.sub(_SIGNS, _ESCAPED, name) for name in (table.place, *names))
+    return f"|(TABLE|INDEX) ATTACH {place} ({'|'.join(escaped)})"
+
+
+def _attach(table: LostTable) -> str:
+    """A partition that is whole goes back to its place in the table that lives."""
+    if table.beside or not table.facts["parent"]:
+        return ""
+    partition = identifier(table.place, table.facts["name"])
+    return f"{PATIENCE}; ALTER TABLE {table.facts['parent']} ATTACH PARTITION {partition} {table.facts['bound']};"
+
+
+async def _link(living: Server, table: LostTable) -> tuple[tuple[str, str], ...]:
+    """What pg_dump leaves out, and foreign keys, each for itself: what they point to may have gone, too.
+
+    Returns the statements that were refused.
+    """
+    refused = []
+    for statement in table.facts["statistics"] or ():
+        try:
+            await living.run(statement)
+        except PgherdError as error:
+            refused.append((statement, str(error)))
+    for child, name, definition in table.facts["links"] or ():
+        checked, constraint = definition.removesuffix(" NOT VALID"), identifier(name)
+        add = f"ALTER TABLE {child} ADD CONSTRAINT {constraint} {checked} NOT VALID"
+        for statement in (add, f"ALTER TABLE {child} VALIDATE CONSTRAINT {constraint}"):
+            try:
+                await living.run(statement)
+            except PgherdError as error:
+                refused.append((statement, str(error)))
+                break
+    return tuple(refused)
+
+
+def _moves(parts: Sequence[Sequence[str]], place: str) -> list[str]:
+    return [_move(schema, name, place) for schema, name in parts]
+
+
+def _move(schema: str, name: str, place: str) -> str:
+    return f"ALTER TABLE {identifier(schema, name)} SET SCHEMA {identifier(place)}"

@@ -1,0 +1,127 @@
+"""From the server of one cluster into that of another: pg_dump there, psql here, in one transaction.
+
+Both run in pods, through the socket that trusts everybody there, so no password is needed and no rule of ``pg_hba``
+stands in the way. What goes over passes this program, which keeps none of it.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from pgherd.client.queries import conninfo, rows
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER, look, readable
+from pgherd.errors import PgherdError
+from pgherd.kube.exec_pipe import End, pipe
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.resources import PODS
+
+PATIENCE = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
+"""Whoever waits for a lock on a table keeps everybody else from it."""
+LONG = 24 * 3600.0
+"""Seconds: a foreign key of a large table is checked row by row."""
+SPARE = 1.2
+"""Room that new data need, as a share of their size: they go through the WAL, too."""
+
+
+_PLACE = """SELECT pg_catalog.json_build_array(
+  (pg_catalog.current_setting('server_version_num')::int / 10000)::text,
+  pg_catalog.split_part(pg_catalog.current_setting('unix_socket_directories'), ',', 1),
+  pg_catalog.current_setting('port'))"""
+# A pod may have several versions. What a newer pg_dump writes, an older server does not take.
+_OWN_PROGRAMS = """set -e
+programs="$PGHERD_POD_ROOT/usr/lib/postgresql/$1/bin"
+if [ -x "$programs/pg_dump" ]; then PATH="$programs:$PATH"; fi
+export PATH PGHOST="$2" PGPORT="$3" PGUSER="$4"
+shift 4
+"""
+
+
+@dataclass(frozen=True)
+class Server:
+    """The primary of a cluster, and one of its databases."""
+
+    session: Session
+    cluster: str
+    pod: str
+    user: str
+    database: str
+
+    def of(self, database: str) -> Server:
+        return replace(self, database=database)
+
+    async def script(self, text: str, *arguments: str) -> list[str]:
+        """A shell script for the pod, with the programs of the server's own version, which find it by themselves."""
+        place: list[str] = await self.ask(_PLACE)
+        return ["sh", "-c", _OWN_PROGRAMS + text, "copy", *place, self.user, *arguments]
+
+    async def ask(self, query: str) -> Any:
+        """The one JSON value that the query returns; None for no row. Names in it are qualified."""
+        found = await rows(self.session, self.pod, self.user, f"SET search_path = ''; {query}", self.database)
+        return json.loads(found[0]) if found else None
+
+    async def run(self, *statements: str) -> None:
+        """All of them or none, also where sessions only read. Raises PgherdError with the server's words."""
+        text = "; ".join(("BEGIN READ WRITE", PATIENCE, *statements, "COMMIT"))
+        await rows(self.session, self.pod, self.user, text, self.database, LONG)
+
+
+async def server(session: Session, cluster: str, database: str) -> Server:
+    """Raises PgherdError when the cluster has no primary now."""
+    members = await look(session, cluster)
+    if members.leader is None:
+        raise PgherdError(f"postgresql {session.namespace}/{cluster} has no primary now. Cure: pgherd status {cluster}")
+    return Server(session, cluster, members.leader.name, members.superuser, database)
+
+
+async def require_room(target: Server, size: int) -> None:
+    """Raises PgherdError when the data would fill the volume of the cluster that lives."""
+    folder = await target.ask("SELECT to_json(pg_catalog.current_setting('data_directory'))")
+    command = Command(["df", "-Pk", folder], CONTAINER)
+    done = await execute(target.session.kube, PODS.at(target.session.namespace, target.pod), command)
+    words = done.stdout.decode().splitlines()[-1].split() if not done.exit_code else []
+    free = int(words[3]) * 1024 if len(words) > 3 and words[3].isdigit() else None
+    if free is not None and free < size * SPARE:
+        raise PgherdError(
+            f"the volume of {target.pod} has {readable(free)} left, and {readable(size)} would come: it needs "
+            f"{readable(int(size * SPARE))}. Cure: pgherd set {target.cluster} volume.size=…"
+        )
+
+
+async def copy(source: Server, target: Server, dump: Sequence[str], first: str = "", last: str = "") -> int:
+    """What ``dump`` prints in the pod of ``source``, run by psql as one transaction. Returns its size in bytes.
+
+    ``first`` and ``last`` are statements around it. Raises PgherdError with the words of the program that failed;
+    nothing was changed then.
+    """
+    place = PODS.at(source.session.namespace, source.pod)
+    psql = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", target.user]
+    psql += ["-d", conninfo(target.database), "-f", "-"]
+    done = await pipe(
+        source.session.kube,
+        End(place, CONTAINER, dump),
+        End(PODS.at(target.session.namespace, target.pod), CONTAINER, psql),
+        f"BEGIN READ WRITE;\n{first}\n".encode(),
+        f"\n{last}\nCOMMIT;\n".encode(),
+    )
+    for ended, pod in ((done.target, target.pod), (done.source, source.pod)):
+        if ended is not None and ended.exit_code:
+            words = ended.stderr.decode("utf-8", "replace").strip()
+            raise PgherdError(f"nothing was changed, because {pod} refused: {words}")
+    if done.source is None:
+        raise PgherdError(f"nothing was changed: psql in {target.pod} ended before it had read everything")
+    return done.size
+
+
+def literal(text: str) -> str:
+    """As a constant in SQL."""
+    escaped = text.replace("\\", "\\\\").replace("'", "''")
+    return f" E'{escaped}'" if "\\" in text else f"'{escaped}'"
+
+
+def identifier(*names: str) -> str:
+    """As a name in SQL, and in pg_dump's patterns, where quotes switch their wildcards off."""
+    return ".".join('"' + name.replace('"', '""') + '"' for name in names)

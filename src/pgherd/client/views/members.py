@@ -1,0 +1,230 @@
+"""The members of a cluster as anybody can see them, on any Kubernetes, whichever operator made it.
+
+The pods of a cluster are those that its StatefulSet selects, so no operator configuration has to be known. Patroni
+writes what it knows about a member into the annotation ``status`` of its pod (spec instance 2.1): role, state,
+timeline and WAL positions, a few seconds old. Where a pod's own address can be reached, Patroni is asked itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import msgspec
+
+from pgherd.client.session import ReadingSession
+from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.facts.instances import PATRONI_STATUS, Instance
+from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
+from pgherd.facts.pods import Pod
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, STATEFUL_SETS, Resource
+from pgherd.observe.instances import instances
+from pgherd.patroni.answers import view_of_pods
+from pgherd.patroni.reading import read_cluster, read_member
+
+REACHABLE_WITHIN = 1.5
+"""Seconds to find out whether pods can be reached from here; they often cannot, from outside a cluster."""
+
+LEADERS = ("leader", "standby_leader")
+CONTAINER = "postgres"
+"""Of a member's pod, the one with the database."""
+
+
+@dataclass(frozen=True)
+class MemberRow:
+    """One member. ``lag`` in bytes behind the leader; None is what nobody could tell."""
+
+    name: str
+    role: str = ""
+    state: str = ""
+    timeline: int | None = None
+    lag: int | None = None
+    position: int | None = None
+    """The last byte of WAL that it has, as it said itself a few seconds ago."""
+    ready: bool = False
+    address: str = ""
+    node: str = ""
+    patroni: str = ""
+    pending_restart: bool = False
+    trouble: str = ""
+    copying: str = ""
+    """Which data it copies, and how far it is."""
+
+    @property
+    def leads(self) -> bool:
+        return self.role in LEADERS
+
+    @property
+    def healthy(self) -> bool:
+        """Its PostgreSQL runs, as far as can be seen."""
+        return self.state in HEALTHY_STATES and self.ready
+
+
+@dataclass(frozen=True)
+class Members:
+    """``view`` is Patroni's own answer, or why there is none."""
+
+    rows: tuple[MemberRow, ...]
+    labels: Mapping[str, str]
+    view: PatroniCluster | Unknown
+    superuser: str = "postgres"
+    pods: tuple[Pod, ...] = field(default=(), repr=False)
+
+    @property
+    def leader(self) -> MemberRow | None:
+        return next((row for row in self.rows if row.leads), None)
+
+    def find(self, member: str) -> MemberRow:
+        """By name or number; raises PgherdError with the names that there are."""
+        for row in self.rows:
+            if member in (row.name, row.name.rpartition("-")[2]):
+                return row
+        raise PgherdError(f"no member {member!r}; there are {', '.join(row.name for row in self.rows) or 'none'}")
+
+
+NOBODY = Members((), {}, Unknown("the cluster has no StatefulSet"))
+
+
+async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
+    """The members of a cluster in the session's namespace; none when it has no StatefulSet (yet).
+
+    Without ``ask_patroni`` only what they wrote to their pods counts, which takes no time where pods are out of reach.
+    """
+    try:
+        statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
+    except NotFound:
+        return NOBODY
+    labels = statefulset["spec"]["selector"].get("matchLabels") or {}
+    pods = await pods_of(session, name, labels)
+    view = await _ask(name, pods) if ask_patroni else Unknown("Patroni was not asked")
+    on_pods = view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in pods})
+    rows = tuple(_row(instance, on_pods.member(instance.name)) for instance in instances(pods, view, ""))
+    return Members(rows, labels, view, _superuser(statefulset), tuple(pods))
+
+
+async def pods_of(session: ReadingSession, name: str, labels: Mapping[str, str]) -> list[Pod]:
+    """The database pods of a cluster, also while there is no StatefulSet any more."""
+    selection = Selection(session.namespace, ",".join(f"{key}={value}" for key, value in sorted(labels.items())))
+    return [pod for pod in await session.kube.list(PODS, selection) if _belongs(pod, name)]
+
+
+async def server_version(members: Members) -> str:
+    """Major version of the data, which the primary knows and the manifest may not; empty where it does not answer."""
+    if members.leader is None or not members.leader.address or isinstance(members.view, Unknown):
+        return ""
+    try:
+        async with asyncio.timeout(REACHABLE_WITHIN):
+            version = (await read_member(members.leader.address)).server_version
+    except (PgherdError, TimeoutError):
+        return ""
+    return str(version // 10000) if isinstance(version, int) else ""
+
+
+def _belongs(pod: Pod, name: str) -> bool:
+    stem, _, number = pod.metadata.name.rpartition("-")
+    return stem == name and number.isdigit()
+
+
+def _superuser(statefulset: Mapping[str, Any]) -> str:
+    containers = statefulset["spec"]["template"]["spec"]["containers"]
+    values = (
+        variable.get("value")
+        for c in containers
+        for variable in c.get("env") or ()
+        if variable["name"] == "PGUSER_SUPERUSER"
+    )
+    return next((str(value) for value in values if value), "postgres")
+
+
+async def _ask(name: str, pods: Sequence[Pod]) -> PatroniCluster | Unknown:
+    """All pods at once, so that one that is gone costs nothing. An answer counts only if it is this cluster's."""
+    addresses = [pod.status.pod_ip for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
+    if not addresses:
+        return Unknown("no pod runs")
+    requests = [asyncio.ensure_future(read_cluster(address)) for address in addresses]
+    try:
+        async with asyncio.timeout(REACHABLE_WITHIN):
+            for answer in asyncio.as_completed(requests):
+                try:
+                    view = await answer
+                except PgherdError:
+                    continue
+                if view.leader is not None and {member.name for member in view.members} & {
+                    p.metadata.name for p in pods
+                }:
+                    return view
+    except TimeoutError:
+        pass
+    finally:
+        for request in requests:
+            request.cancel()
+        await asyncio.gather(*requests, return_exceptions=True)
+    return Unknown(f"no member of {name} answers at its pod's address with a leader; what the pods say is shown")
+
+
+def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
+    """``on_pod``: what the member wrote to its pod, which counts where Patroni's answer does not name the member."""
+    member = instance.member or (on_pod if instance.running else None)
+    row = MemberRow(
+        name=instance.name,
+        position=on_pod.position if on_pod is not None and isinstance(on_pod.position, int) else None,
+        ready=instance.ready,
+        address=instance.address,
+        node=instance.node,
+        patroni=on_pod.version if on_pod else "",
+        trouble="terminating"
+        if instance.terminating
+        else replace(instance, member=member).start_failure or instance.trouble,
+    )
+    if member is None:
+        return row
+    return replace(
+        row,
+        role="" if member.role is MemberRole.OTHER else str(member.role),
+        state="copying data" if member.copying else member.state,
+        copying=member.copying,
+        timeline=_number(member.timeline),
+        lag=_number(member.lag),
+        pending_restart=member.pending_restart,
+    )
+
+
+def _number(value: int | Unknown) -> int | None:
+    return value if isinstance(value, int) else None
+
+
+def readable(size: int | None) -> str:
+    """Bytes for a person."""
+    if size is None:
+        return "-"
+    amount = float(size)
+    for unit in ("B", "KiB", "MiB", "GiB"):
+        if amount < 1024:
+            return f"{amount:.0f} {unit}" if unit == "B" else f"{amount:.1f} {unit}"
+        amount /= 1024
+    return f"{amount:.1f} TiB"
+
+
+ANNOTATION = "config"
+
+
+async def dynamic_configuration(session: ReadingSession, cluster: str) -> Mapping[str, Any] | Unknown:
+    """Of the ConfigMap or Endpoints ``<cluster>-config``, whichever this cluster keeps its state in."""
+    reason = "Patroni has not written its configuration yet"
+    kinds: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
+    for kind in kinds:
+        try:
+            keeper = await session.kube.get(kind.at(session.namespace, f"{cluster}-config"))
+        except NotFound:
+            continue
+        except Forbidden as error:
+            reason = str(error)
+            continue
+        if text := keeper.metadata.annotations.get(ANNOTATION):
+            content = msgspec.json.decode(text)
+            return content if isinstance(content, dict) else {}
+    return Unknown(reason)

@@ -1,0 +1,143 @@
+"""One cluster as a person first wants to see it: conditions, members, services and the last events."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from pgherd.client.objects import age, at_path, conditions_of
+from pgherd.client.operations.requests import of_cluster
+from pgherd.client.recovery.expiry import told
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.members import Members, look, server_version
+from pgherd.client.views.poolers import look_at_poolers
+from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import EVENTS, POSTGRESQLS, SERVICES
+
+EVENTS_SHOWN = 8
+OPERATIONS_SHOWN = 4
+
+
+@dataclass(frozen=True)
+class Overview:
+    """``facts`` is all of it as plain data: cluster, conditions, members, operations, poolers, services, events."""
+
+    members: Members
+    facts: Mapping[str, Any]
+
+
+async def overview(session: ReadingSession, name: str) -> Overview:
+    """Read it. Raises PgherdError with the names that there are when no cluster has this one."""
+    resource = await find(session, name)
+    members = await look(session, name)
+    beside = {
+        "operations": [
+            {
+                "age": age(operation.metadata.creation_timestamp or ""),
+                "name": operation.metadata.name,
+                "action": f"{operation.spec.action}{', check' if 'check' in operation.spec.arguments else ''}",
+                "phase": operation.status.phase or "not seen by an operator yet",
+                "message": operation.status.message,
+            }
+            for operation in (await of_cluster(session, name))[:OPERATIONS_SHOWN]
+        ],
+        "poolers": [asdict(row) for row in await look_at_poolers(session, name)],
+        "services": await _services(session, members),
+        "events": await _events(session, name),
+    }
+    return Overview(members, {**_facts(resource, members, await server_version(members)), **beside})
+
+
+async def find(session: ReadingSession, name: str) -> dict[str, Any]:
+    """The resource. Raises PgherdError with the names that there are."""
+    try:
+        return await session.kube.get(POSTGRESQLS.whole().at(session.namespace, name))
+    except NotFound:
+        names = [
+            cluster.metadata.name for cluster in await session.kube.list(POSTGRESQLS, Selection(session.namespace))
+        ]
+        there = f"there are {', '.join(sorted(names))}" if names else "there is none"
+        raise PgherdError(
+            f"postgresql {session.namespace}/{name} does not exist on {session.server}; {there} in this namespace. "
+            f"Cure: pgherd get -A shows all"
+        ) from None
+
+
+def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str, Any]:
+    """``runs``: the server's major version, as far as it is known."""
+    wanted = at_path(resource, ".spec.postgresql.version") or ""
+    conditions = conditions_of(resource)
+    status = resource.get("status")
+    word = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
+    scheduled = members.view.scheduled_switchover if isinstance(members.view, PatroniCluster) else None
+    patroni = sorted({row.patroni for row in members.rows if row.patroni})
+    return {
+        "cluster": {
+            "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else word,
+            "now": _trouble(members),
+            "team": at_path(resource, ".spec.teamId") or "",
+            "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} wanted",
+            "PostgreSQL": wanted if runs in ("", wanted) else f"{runs} (the manifest says {wanted})",
+            "Patroni": ", ".join(patroni),
+            "volume": at_path(resource, ".spec.volume.size") or "",
+            "look": told(resource),
+            "age": age(resource["metadata"].get("creationTimestamp", "")),
+            "held back": conditions.get("Progressing", {}).get("message", "")
+            if conditions.get("Progressing", {}).get("reason") == "Blocked"
+            else "",
+            "switchover": f"scheduled for {scheduled.at}" if scheduled else "",
+        },
+        "conditions": [dict(condition) for condition in conditions.values()],
+        "members": [asdict(row) for row in members.rows],
+        "membersFrom": str(members.view) if isinstance(members.view, Unknown) else "Patroni",
+    }
+
+
+def _trouble(members: Members) -> str:
+    """What the conditions do not say yet, which the operator writes some seconds later."""
+    leader = members.leader
+    if leader is None or leader.state in HEALTHY_STATES:
+        return ""
+    return f"nobody can write: the primary {leader.name} is {leader.trouble or leader.state or 'silent'}"
+
+
+async def _services(session: ReadingSession, members: Members) -> list[dict[str, str]]:
+    if not members.labels:
+        return []
+    labels = ",".join(f"{key}={value}" for key, value in sorted(members.labels.items()))
+    services = []
+    for service in await session.kube.list(SERVICES.whole(), Selection(session.namespace, labels)):
+        spec = service["spec"]
+        outside = [
+            ingress.get("ip") or ingress.get("hostname")
+            for ingress in at_path(service, ".status.loadBalancer.ingress") or ()
+        ]
+        address = ", ".join([str(spec.get("clusterIP", "")), *(str(address) for address in outside)])
+        ports = ", ".join(str(port["port"]) for port in spec.get("ports") or ())
+        kind = str(spec.get("type", "ClusterIP"))
+        services.append({"name": service["metadata"]["name"], "type": kind, "address": address, "ports": ports})
+    return services
+
+
+async def _events(session: ReadingSession, name: str) -> list[dict[str, str]]:
+    selection = Selection(session.namespace, fields=f"involvedObject.name={name}")
+    try:
+        objects = await session.kube.list(EVENTS.whole(), selection)
+    except Forbidden:
+        return []
+    events = [
+        {
+            "time": str(event.get("lastTimestamp") or event["metadata"].get("creationTimestamp") or ""),
+            "type": str(event.get("type", "")),
+            "reason": str(event.get("reason", "")),
+            "message": str(event.get("message", "")),
+        }
+        for event in objects
+        if at_path(event, ".involvedObject.kind") == POSTGRESQLS.kind
+    ]
+    events.sort(key=lambda event: event["time"])
+    return [{"age": age(event["time"]), **event} for event in events[-EVENTS_SHOWN:]]

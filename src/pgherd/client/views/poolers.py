@@ -1,0 +1,65 @@
+"""The connection poolers of a cluster as anybody can see them, whichever operator made them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd.client.session import ReadingSession
+from pgherd.errors import Forbidden
+from pgherd.facts.poolers import LABEL, running_poolers
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import DEPLOYMENTS, PODS, SERVICES
+
+
+@dataclass(frozen=True)
+class PoolerRow:
+    """One pooler. ``pods`` is ready/wanted, ``address`` that of its service; ``note`` says what is wrong."""
+
+    name: str
+    pods: str
+    address: str = ""
+    note: str = ""
+    starting: bool = False
+
+
+async def look_at_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow, ...]:
+    """Those that there are; none where Deployments may not be read."""
+    names = (f"{cluster}-pooler", f"{cluster}-pooler-repl")
+    selection = Selection(session.namespace, f"{LABEL} in ({','.join(names)})")
+    try:
+        deployments, pods, services = await asyncio.gather(
+            session.kube.list(DEPLOYMENTS, selection),
+            session.kube.list(PODS, selection),
+            session.kube.list(SERVICES.whole(), selection),
+        )
+    except Forbidden:
+        return ()
+    addresses = {service["metadata"]["name"]: _address(service["spec"]) for service in services}
+    own = tuple(
+        PoolerRow(
+            name=pooler.name,
+            pods=f"{pooler.ready}/{pooler.wanted}",
+            address=addresses.get(pooler.name, ""),
+            note=pooler.trouble or ("starting" if pooler.starting and pooler.ready < pooler.wanted else ""),
+            starting=pooler.starting and not pooler.trouble,
+        )
+        for pooler in running_poolers(deployments, pods)
+    )
+    beside = [service for service in services if LABEL not in service["spec"].get("selector", {LABEL: ""})]
+    return (*own, *[await _sidecars(session, service) for service in beside])
+
+
+async def _sidecars(session: ReadingSession, service: Mapping[str, Any]) -> PoolerRow:
+    """PgBouncer in the database pods that this service leads to."""
+    labels = ",".join(f"{key}={value}" for key, value in service["spec"]["selector"].items())
+    pods = await session.kube.list(PODS, Selection(session.namespace, labels))
+    ready = sum(pod.ready for pod in pods)
+    name, address = service["metadata"]["name"], _address(service["spec"])
+    return PoolerRow(name, f"{ready}/{len(pods)}", address, "beside PostgreSQL", starting=not ready)
+
+
+def _address(service: Mapping[str, object]) -> str:
+    return str(service.get("clusterIP") or "")

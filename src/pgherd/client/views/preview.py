@@ -1,0 +1,222 @@
+"""One look at one cluster with plain list calls: what the operator's caches hold, and from it what it would do.
+
+The very same code plans here as in the operator (:mod:`pgherd.planning.passes`); only the caches are filled once
+instead of followed. What cannot be read from here (pods out of reach, Secrets that may not be listed) is unknown to the
+plan, and said.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from pgherd.api.conditions import Reason
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.client.manifests.apply import send
+from pgherd.client.session import Session
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.overview import find
+from pgherd.desired.databases.secrets import role_secrets
+from pgherd.errors import Forbidden, NotFound
+from pgherd.facts import decoding
+from pgherd.facts.key import Key
+from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.turns import turns
+from pgherd.facts.unknown import Unknown
+from pgherd.forecast.durations import Durations
+from pgherd.forecast.forecast import Forecast, forecast
+from pgherd.history.durations import measured, pauses
+from pgherd.history.pages import history_of, load
+from pgherd.kube.caches import Caches
+from pgherd.kube.client import Selection
+from pgherd.kube.optional import installed
+from pgherd.kube.resources import (
+    CHILDREN,
+    CONFIG_MAPS,
+    POSTGRES_OPERATIONS,
+    POSTGRES_TEAMS,
+    POSTGRESQLS,
+    SECRETS,
+    Resource,
+)
+from pgherd.observe.children import on_request
+from pgherd.observe.databases import Databases
+from pgherd.observe.manifest import read_status
+from pgherd.observe.named_objects import NamedObjectsReader
+from pgherd.observe.observer import Observer
+from pgherd.observe.parameter_trial import ParameterTrials
+from pgherd.observe.surroundings import Surroundings
+from pgherd.observe.teams import TeamsReader
+from pgherd.plan.windows import OPEN_FOR, with_open_window
+from pgherd.planning.passes import PlannedPass, is_going, plan_pass, plan_tear_down
+from pgherd.planning.passes import session as http_session
+
+
+@dataclass(frozen=True)
+class Supposition:
+    """What somebody thinks of doing, and has not done: apply this ``manifest``, which may be of a new cluster; give the
+    operator this ``config``; create this ``operation``; let what waits for a maintenance window go on ``now``."""
+
+    manifest: Mapping[str, Any] | None = None
+    patch: Mapping[str, Any] | None = None
+    """A merge patch of the cluster that there is."""
+    config: OperatorConfiguration | None = None
+    operation: PostgresOperation | None = None
+    now: bool = False
+
+
+NOTHING_CHANGED = Supposition()
+
+
+@dataclass(frozen=True)
+class LookAhead:
+    """A plan with what it was made from. ``configuration`` says where ``config`` is from, ``blind`` are sentences about
+    what could not be seen. ``at_once``: the forecast if nothing waits for a window, where that is another one."""
+
+    planned: PlannedPass = field(repr=False)
+    config: OperatorConfiguration = field(repr=False)
+    configuration: str
+    forecast: Forecast
+    blind: tuple[str, ...] = ()
+    at_once: Forecast | None = None
+
+
+async def look_ahead(
+    session: Session, name: str, configuration: str, supposed: Supposition = NOTHING_CHANGED
+) -> LookAhead:
+    """What the operator would do now, or if somebody did what is ``supposed``, and what would follow.
+
+    ``configuration`` is NAMESPACE/NAME, or empty to find the only one.
+
+    Raises PgherdError when there is no such cluster, or several configurations and none is named, or the API server
+    refuses the edited manifest.
+    """
+    key = Key(session.namespace, name)
+    if supposed.manifest is None:
+        await find(session, name)
+        ref = POSTGRESQLS.at(*key)
+        patch = supposed.patch
+        resource = await (session.kube.get(ref) if patch is None else session.kube.try_patch(ref, patch))
+    else:
+        answer = await send(session.kube, supposed.manifest, force_conflicts=True, dry_run=True)
+        resource = decoding.decode(POSTGRESQLS.view, msgspec.json.encode(answer))
+    settings = await of_cluster(session, configuration, resource.controller_id)
+    config = supposed.config or settings.config
+    caches = Caches(
+        config.kubernetes.cluster_name_label,
+        (POSTGRESQLS, *CHILDREN, *on_request(config), *await installed(session.kube)),
+    )
+    named = NamedObjectsReader(session.kube, settings.namespace or session.namespace, caches=caches)
+    unread = await _fill(session, caches, key)
+    now = datetime.now(UTC)
+    async with http_session() as http:
+        teams = TeamsReader(session.kube, http, settings.namespace or session.namespace)
+        around = Surroundings(session.kube)
+        observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
+        observed = await observer.observe(key, resource, config)
+        if not supposed.now and _waits_for_others(resource):
+            observed = replace(observed, others_first=await _others_first(session, key, config, now))
+        if (operation := supposed.operation) is not None:
+            operations = {**observed.children.get(POSTGRES_OPERATIONS.kind, {}), operation.metadata.name: operation}
+            observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
+        if supposed.now and isinstance(observed.manifest, Postgresql):
+            observed = replace(observed, manifest=with_open_window(observed.manifest, now + OPEN_FOR))
+        if is_going(observed):
+            planned = plan_tear_down(observed, config, now)
+        else:
+            databases = Databases(access=config.debug.enable_database_access is not False)
+            trial = partial(ParameterTrials().refused, session.kube)
+            planned = await plan_pass(observed, config, databases, now, trial)
+    result = planned.observed
+    blind = [f"{kind}: {why}" for kind, why in unread.items() if kind != SECRETS.kind]
+    blind += _secrets_not_known(planned)
+    if isinstance(result.patroni, Unknown) and result.instances:
+        blind.append(f"Patroni: {result.patroni.reason}")
+    if isinstance(result.catalogs, Unknown) and result.catalogs is not NOT_ASKED and result.instances:
+        blind.append(f"roles and databases: {result.catalogs.reason}")
+    if planned.context is None:
+        return LookAhead(planned, config, settings.source, Forecast(()), tuple(blind))
+    history = caches.get(CONFIG_MAPS, key.namespace, history_of(key.name))
+    entries = load(history.data).entries if history is not None else ()
+    durations = Durations(measured(entries), pauses(entries))
+    ahead = forecast(result, config, now, durations)
+    at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
+    return LookAhead(planned, config, settings.source, ahead, tuple(blind), at_once)
+
+
+def _at_once(
+    ahead: Forecast, foretell: Callable[[Observed], Forecast], observed: Observed, now: datetime
+) -> Forecast | None:
+    """What would follow if a person let everything go on now; None when that makes no difference."""
+    waits = any(item.begins for item in ahead.steps)
+    if not (waits or ahead.blocked) or not isinstance(observed.manifest, Postgresql):
+        return None
+    opened = with_open_window(observed.manifest, now + OPEN_FOR)
+    at_once = foretell(replace(observed, manifest=opened, others_first=""))
+    return at_once if waits or len(at_once.steps) > len(ahead.steps) else None
+
+
+def _waits_for_others(resource: PostgresqlResource) -> bool:
+    """Whether the operator has said so, and nobody edits the manifest: the others need not be asked about otherwise."""
+    conditions = read_status(resource).get("conditions") or ()
+    return not resource.is_changing and any(condition.get("reason") == Reason.OTHERS_FIRST for condition in conditions)
+
+
+async def _others_first(session: Session, key: Key, config: OperatorConfiguration, now: datetime) -> str:
+    """Why this cluster waits for others, as far as one may see them."""
+    if not config.max_updating_clusters:
+        return ""
+    try:
+        resources = await session.kube.list(POSTGRESQLS)
+    except Forbidden:
+        resources = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
+    return turns(resources, now).before(key, config.max_updating_clusters)
+
+
+def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:
+    """What a person may not see decides nothing, and is said role by role."""
+    observed, context = planned.observed, planned.context
+    if context is None:
+        if reason := observed.unread.get(SECRETS.kind):
+            yield f"Secrets are not known: {reason}"
+        return
+    for secret in role_secrets(context):
+        if secret.role in context.unusable_secrets and observed.unread_because(
+            SECRETS.kind, secret.namespace, secret.name
+        ):
+            place = f"{secret.namespace}/{secret.name}"
+            yield f"role {secret.role} is not known, because this user may not read Secret {place}"
+
+
+async def _fill(session: Session, caches: Caches, key: Key) -> dict[str, str]:
+    """Fill the caches; returns the kinds that may not be listed, and why."""
+    unread = {}
+    for resource in caches.child_resources:
+        try:
+            caches.fill(resource, await _children(session, resource, f"{caches.label}={key.name}"))
+        except (Forbidden, NotFound) as error:
+            unread[resource.kind] = str(error)
+    with suppress(Forbidden, NotFound):
+        caches.fill(POSTGRES_TEAMS, await session.kube.list(POSTGRES_TEAMS, Selection("")))
+    return unread
+
+
+async def _children(session: Session, resource: Resource[Any], labels: str) -> list[Any]:
+    """Secrets of roles may live in other namespaces, if we may look there."""
+    if resource is SECRETS:
+        try:
+            return await session.kube.list(resource, Selection("", labels))
+        except Forbidden:
+            pass
+    return await session.kube.list(
+        resource, Selection(session.namespace, "" if resource is POSTGRES_OPERATIONS else labels)
+    )

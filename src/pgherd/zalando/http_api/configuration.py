@@ -1,0 +1,123 @@
+"""The answer of ``/config/``: how the operator was started, and every option under its name in Go.
+
+Who asks from the operator's own pod (``kubectl exec``, ``kubectl port-forward``) or with the token gets everything,
+passwords hidden. Anybody else gets the one option that the reference's web UI reads at its start, so that
+it works as it is (spec lifecycle W-29).
+"""
+
+from __future__ import annotations
+
+import hmac
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import timedelta
+from ipaddress import ip_address
+from typing import Any
+
+from aiohttp.web_request import BaseRequest
+from pydantic import SecretStr
+
+from pgherd.api.configuration.compat import plain
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.options import all_options, value_of
+from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.redaction import HIDDEN, redacted
+from pgherd.facts.secret import Secret
+from pgherd.zalando.http_api.times import go_duration
+
+API_TOKEN = "PGHERD_API_TOKEN"
+"""Environment variable with the token."""
+OPEN = "kubernetes.watched_namespace"
+"""The option that everybody may read."""
+INFRASTRUCTURE = 2
+"""The reference's number for the origin of an infrastructure role."""
+
+
+@dataclass(frozen=True)
+class Start:
+    """How this operator was started. ``crd_wait`` are timeout and interval in seconds; ``token`` opens ``/config/``,
+    an empty one opens nothing. ``flags`` are the names of the switches that are on."""
+
+    namespace: str = ""
+    config_map: str = ""
+    flags: frozenset[str] = frozenset()
+    crd_wait: tuple[float, float] = (0.0, 0.0)
+    json_logging: bool = False
+    qps: float = 0.0
+    burst: int = 0
+    token: Secret = field(default=Secret(""), repr=False)
+
+
+def may_read_all(request: BaseRequest, token: Secret) -> bool:
+    """From this machine (in a pod: from this pod), or with ``Authorization: Bearer TOKEN``."""
+    scheme, _, given = request.headers.get("Authorization", "").partition(" ")
+    if token and scheme.lower() == "bearer" and hmac.compare_digest(given.strip().encode(), token.reveal().encode()):
+        return True
+    return is_loopback(request.remote)
+
+
+def is_loopback(address: str | None) -> bool:
+    """Also for an IPv4 address in the notation of IPv6, as a socket for both shows it."""
+    try:
+        parsed = ip_address(address or "")
+    except ValueError:
+        return False
+    return (getattr(parsed, "ipv4_mapped", None) or parsed).is_loopback
+
+
+def open_part(config: OperatorConfiguration) -> dict[str, Any]:
+    """What everybody may read."""
+    return {"controller": {}, "operator": {go_name(OPEN): value_of(config, OPEN)}}
+
+
+def whole(config: OperatorConfiguration, start: Start, roles: Mapping[str, InfrastructureRole]) -> dict[str, Any]:
+    """Everything, credentials hidden. Members are named as in the reference."""
+    timeout, interval = (int(seconds * 1e9) for seconds in start.crd_wait)
+    controller = {
+        "InfrastructureRoles": {name: _role(name, role) for name, role in roles.items()},
+        "NoDatabaseAccess": "nodatabaseaccess" in start.flags,
+        "NoTeamsAPI": "noteamsapi" in start.flags,
+        "CRDReadyWaitInterval": interval,
+        "CRDReadyWaitTimeout": timeout,
+        "ConfigMapName": _namespaced(start.config_map, start.namespace),
+        "Namespace": start.namespace,
+        "IgnoredAnnotations": value_of(config, "kubernetes.ignored_annotations") or None,
+        "EnableJsonLogging": start.json_logging,
+        "KubeQPS": start.qps,
+        "KubeBurst": start.burst,
+    }
+    options = {go_name(path): _value(value_of(config, path)) for path in all_options()}
+    return {"controller": controller, "operator": redacted(options)}
+
+
+def go_name(path: str) -> str:
+    """``kubernetes.watched_namespace`` → ``WatchedNamespace``."""
+    return re.sub(r"(?:^|_)(.)", lambda match: match[1].upper(), path.rpartition(".")[2])
+
+
+def _value(value: Any) -> Any:
+    if isinstance(value, SecretStr):
+        return HIDDEN if value.get_secret_value() else ""
+    return go_duration(value) if isinstance(value, timedelta) else plain(value)
+
+
+def _role(name: str, role: InfrastructureRole) -> dict[str, Any]:
+    return {
+        "Origin": INFRASTRUCTURE,
+        "Name": name,
+        "Namespace": "",
+        "Password": HIDDEN if role.password else "",
+        "Flags": list(role.flags) or None,
+        "MemberOf": list(role.member_of) or None,
+        "Parameters": dict(role.settings) or None,
+        "AdminRole": role.admin,
+        "IsDbOwner": False,
+        "Deleted": False,
+        "Rotated": False,
+        "Degraded": False,
+    }
+
+
+def _namespaced(name: str, namespace: str) -> str:
+    return name if "/" in name or not name else f"{namespace}/{name}"

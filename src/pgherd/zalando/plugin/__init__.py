@@ -1,0 +1,1 @@
+"""``kubectl pg``: the verbs and flags of the Zalando operator's kubectl plugin."""

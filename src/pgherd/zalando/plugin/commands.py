@@ -1,0 +1,155 @@
+"""``kubectl pg``: verbs and flags of the plugin that the Zalando operator had (spec deployment 3), beside all of ours.
+
+Where a name means two things, the former plugin's meaning counts here, and ours under the other two names of the
+program: ``pgherd`` and ``kubectl pgherd``.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from pgherd.cli.arguments import Yes, invocation_of
+from pgherd.cli.completion import cluster_names
+from pgherd.cli.invocation import run
+from pgherd.cli.output import Format
+
+Cluster = Annotated[
+    str, typer.Option("--cluster", "-c", help="Name of the cluster.", show_default=False, autocompletion=cluster_names)
+]
+Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="In all namespaces.")]
+File = Annotated[str, typer.Option("--file", "-f", help="Manifest.")]
+Primary = Annotated[bool, typer.Option("--master", "-m", help="The primary.")]
+Replica = Annotated[str, typer.Option("--replica", "-r", help="Number of a replica.")]
+
+
+def check(context: typer.Context) -> None:
+    """Say whether the definition of postgresql is installed."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.check(invocation_of(context)))
+
+
+def create(context: typer.Context, file: File) -> None:
+    """Create a cluster."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.send(invocation_of(context), file, exists=False))
+
+
+def update(context: typer.Context, file: File, yes: Yes = False) -> None:
+    """Change a cluster to what its manifest says."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.send(invocation_of(context), file, exists=True, yes=yes))
+
+
+def delete(
+    context: typer.Context,
+    name: Annotated[str, typer.Argument(help="Name of the cluster.", autocompletion=cluster_names)] = "",
+    file: File = "",
+    yes: Yes = False,
+) -> None:
+    """Delete a cluster by its name or its manifest, after asking."""
+    from pgherd.zalando.plugin import verbs
+
+    if bool(name) == bool(file):
+        raise typer.BadParameter("name a cluster, or its manifest with -f")
+    run(verbs.delete(invocation_of(context), name, file, yes=yes))
+
+
+def list_clusters(context: typer.Context, everywhere: Everywhere = False) -> None:
+    """List clusters."""
+    from pgherd.cli import get
+
+    run(get.show(invocation_of(context), [], everywhere, Format.TABLE))
+
+
+def scale(
+    context: typer.Context,
+    members: Annotated[int, typer.Argument(metavar="NUMBER", min=0)],
+    cluster: Cluster,
+    yes: Yes = False,
+) -> None:
+    """Change the number of members."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.scale(invocation_of(context), cluster, members, yes=yes))
+
+
+def add_user(
+    context: typer.Context,
+    name: Annotated[str, typer.Argument(metavar="ROLE")],
+    cluster: Cluster,
+    privileges: Annotated[str, typer.Option("--privileges", "-p", help="As CREATEDB,CREATEROLE.")] = "",
+) -> None:
+    """Add a role, or give it further flags."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.add_user(invocation_of(context), cluster, name, privileges))
+
+
+def add_db(
+    context: typer.Context,
+    name: Annotated[str, typer.Argument(metavar="DATABASE")],
+    owner: Annotated[str, typer.Option("--owner", "-o", help="A role of the manifest.")],
+    cluster: Cluster,
+) -> None:
+    """Add a database."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.add_database(invocation_of(context), cluster, name, owner))
+
+
+def ext_volume(
+    context: typer.Context, size: Annotated[str, typer.Argument(metavar="SIZE", help="As 10Gi.")], cluster: Cluster
+) -> None:
+    """Enlarge the volumes."""
+    from pgherd.zalando.plugin import verbs
+
+    run(verbs.enlarge(invocation_of(context), cluster, size))
+
+
+def connect(  # noqa: PLR0913 - the parameters of a command are its options
+    context: typer.Context,
+    cluster: Cluster,
+    master: Primary = False,
+    replica: Replica = "",
+    psql: Annotated[bool, typer.Option("--psql", "-p", help="psql instead of a shell.")] = False,
+    user: Annotated[str, typer.Option("--user", "-u", help="Role; your own name when not given.")] = "",
+    database: Annotated[str, typer.Option("--database", "-d", help="The role's name when not given.")] = "",
+) -> None:
+    """Open a shell or psql in a pod: the primary's, or a replica's."""
+    from pgherd.zalando.plugin import verbs
+
+    place = verbs.Place(cluster, primary=master, replica=replica)
+    argv = verbs.psql(user, database) if psql else verbs.SHELL
+    raise typer.Exit(run(verbs.enter(invocation_of(context), place, argv)))
+
+
+def logs(
+    context: typer.Context,
+    cluster: Cluster = "",
+    master: Primary = False,
+    replica: Replica = "",
+    operator: Annotated[bool, typer.Option("--operator", "-o", help="Of the operator.")] = False,
+) -> None:
+    """Follow what a member or the operator writes."""
+    from pgherd.zalando.plugin import verbs
+
+    if bool(cluster) == operator:
+        raise typer.BadParameter("name a cluster with -c, or the operator with -o")
+    place = verbs.Place(cluster, primary=master, replica=replica)
+    run(verbs.follow(invocation_of(context), None if operator else place))
+
+
+def add_to(app: typer.Typer) -> None:
+    """Register the commands; those of the same name that were there before are replaced."""
+    panel = {"rich_help_panel": "Verbs of the former kubectl pg"}
+    for command in (check, create, update, delete, scale, connect, logs):
+        app.command(**panel)(command)  # type: ignore[arg-type]
+    app.command("list", **panel)(list_clusters)  # type: ignore[arg-type]
+    app.command("add-user", **panel)(add_user)  # type: ignore[arg-type]
+    app.command("add-db", **panel)(add_db)  # type: ignore[arg-type]
+    app.command("ext-volume", **panel)(ext_volume)  # type: ignore[arg-type]

@@ -1,0 +1,178 @@
+"""What the verbs of the former ``kubectl pg`` do (spec deployment 3). Each is a special case of one of ours."""
+
+from __future__ import annotations
+
+import getpass
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd.api.quantity import parse
+from pgherd.cli import output
+from pgherd.cli.apply import ApplyOptions, apply_file
+from pgherd.cli.delete import DeletionOptions
+from pgherd.cli.delete import delete as delete_cluster
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.psql import A_DAY, primary
+from pgherd.cli.set_fields import ChangeOptions, change_one
+from pgherd.client.manifests.files import postgresqls
+from pgherd.client.operator_start import start_of_operator
+from pgherd.client.session import Session
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.members import CONTAINER, look
+from pgherd.client.views.overview import find
+from pgherd.errors import NotFound, PgherdError
+from pgherd.kube.client import LogOptions
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, PODS, POSTGRESQLS
+
+DEFINITION = "postgresqls.acid.zalan.do"
+FLAGS = ("SUPERUSER", "REPLICATION", "INHERIT", "LOGIN", "NOLOGIN", "CREATEROLE", "CREATEDB", "BYPASSRLS")
+RESERVED = ("postgres", "template0", "template1")
+SHELL = ("sh", "-c", 'if [ "$(id -u)" = 0 ]; then exec su - postgres; fi; exec "$(command -v bash || echo sh)"')
+
+
+@dataclass(frozen=True)
+class Place:
+    """A member: the primary, a replica by its number, or the first replica that there is."""
+
+    cluster: str
+    primary: bool = False
+    replica: str = ""
+
+
+async def check(invocation: Invocation) -> None:
+    """Raises PgherdError when the definition is missing."""
+    async with invocation.session() as session:
+        try:
+            await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", DEFINITION))
+        except NotFound:
+            cure = "pgherd crd | kubectl apply --server-side -f -"
+            raise PgherdError(f"{DEFINITION} is not installed. Cure: {cure}") from None
+        output.say(f"{DEFINITION} is installed")
+
+
+async def send(invocation: Invocation, file: str, *, exists: bool, yes: bool = False) -> None:
+    """Create or change the clusters of a file. Raises PgherdError when one is there, or is not there."""
+    async with invocation.session() as session:
+        for manifest in postgresqls([file]):
+            name = manifest.content["metadata"]["name"]
+            ref = POSTGRESQLS.at(invocation.namespace_of(manifest.content, session.namespace), name)
+            if (await session.kube.find(ref) is not None) is not exists:
+                cure = "create it" if exists else "change it with update"
+                raise PgherdError(f"{ref} {'does not exist' if exists else 'exists'}. Cure: {cure}")
+        await apply_file(session, file, ApplyOptions(yes=yes), invocation)
+
+
+async def delete(invocation: Invocation, name: str, file: str, *, yes: bool) -> None:
+    """Delete the cluster that is named, or those of a file."""
+    if name:
+        await delete_cluster(invocation, name, DeletionOptions(yes))
+        return
+    for manifest in postgresqls([file]):
+        namespace = invocation.namespace_of(manifest.content) or None
+        place = Invocation(invocation.kubeconfig, invocation.context, namespace)
+        await delete_cluster(place, manifest.content["metadata"]["name"], DeletionOptions(yes))
+
+
+async def scale(invocation: Invocation, cluster: str, members: int, *, yes: bool) -> None:
+    """Raises PgherdError for a number outside of the operator's limits."""
+    async with invocation.session() as session:
+        config = (await of_cluster(session)).config
+        least, most = config.min_instances, config.max_instances
+        if (least >= 0 and members < least) or (0 <= most < members):
+            raise PgherdError(
+                f"{members} is not between min_instances ({least}) and max_instances ({most}); -1 is none"
+            )
+        await change_one(session, cluster, {"spec": {"numberOfInstances": members}}, ChangeOptions(yes))
+
+
+async def add_user(invocation: Invocation, cluster: str, name: str, privileges: str) -> None:
+    """Flags that the role has already stay. Raises PgherdError for one that is none."""
+    wanted = [flag.strip().upper() for flag in privileges.split(",") if flag.strip()]
+    if unknown := [flag for flag in wanted if flag not in FLAGS]:
+        raise PgherdError(f"{', '.join(unknown)}: no such privilege. Cure: choose of {', '.join(FLAGS)}")
+    async with invocation.session() as session:
+        present = (await _spec(session, cluster)).get("users") or {}
+        known = {str(flag).upper(): flag for flag in present.get(name) or ()}
+        flags = [*known.values(), *(flag.lower() for flag in wanted if flag not in known)]
+        await change_one(session, cluster, {"spec": {"users": {name: flags}}}, ChangeOptions())
+
+
+async def add_database(invocation: Invocation, cluster: str, name: str, owner: str) -> None:
+    """Raises PgherdError for a name of PostgreSQL's own, and for an owner that the manifest does not have."""
+    if name in RESERVED:
+        raise PgherdError(f"{name} is a database of PostgreSQL itself. Cure: choose another name")
+    async with invocation.session() as session:
+        users = (await _spec(session, cluster)).get("users") or {}
+        if owner not in users:
+            there = f"there are {', '.join(sorted(users))}" if users else "there is none"
+            raise PgherdError(
+                f"{owner} is no user of {cluster}; {there}. Cure: kubectl pg add-user {owner} -c {cluster}"
+            )
+        await change_one(session, cluster, {"spec": {"databases": {name: owner}}}, ChangeOptions())
+
+
+async def enlarge(invocation: Invocation, cluster: str, size: str) -> None:
+    """Raises PgherdError for a size without a unit, or a smaller one."""
+    if size.isdigit():
+        raise PgherdError(f"{size} has no unit. Cure: write {size}Gi")
+    async with invocation.session() as session:
+        present = str((await _spec(session, cluster))["volume"]["size"])
+        if parse(size) == parse(present):
+            output.say(f"the volumes of {cluster} have {present} already")
+            return
+        if parse(size) < parse(present):
+            cure = f"pgherd set {cluster} volume.size={size} lowers a request that the volumes have not grown to"
+            raise PgherdError(f"{size} is less than the present {present}, and no volume can shrink. Cure: {cure}")
+        await change_one(session, cluster, {"spec": {"volume": {"size": size}}}, ChangeOptions())
+
+
+async def enter(invocation: Invocation, place: Place, argv: Sequence[str]) -> int:
+    """Run a command in the member's pod, with this terminal where there is one; its exit code."""
+    async with invocation.session() as session:
+        pod = PODS.at(session.namespace, await _member(session, place))
+        if sys.stdin.isatty() and sys.stdout.isatty():
+            from pgherd.cli.terminal import attach
+
+            return await attach(session.kube, pod, CONTAINER, argv)
+        done = await execute(session.kube, pod, Command(argv, CONTAINER, sys.stdin.buffer.read(), timeout=A_DAY))
+    sys.stdout.buffer.write(done.stdout)
+    sys.stderr.buffer.write(done.stderr)
+    return done.exit_code
+
+
+def psql(user: str, database: str) -> tuple[str, ...]:
+    """The command line; the role is the person's own name where none is given, and the database the role's."""
+    role = user or getpass.getuser()
+    return ("psql", "-U", role, "-d", database or role)
+
+
+async def follow(invocation: Invocation, place: Place | None) -> None:
+    """Print lines as they come, of a member or (None) of the operator."""
+    async with invocation.session() as session:
+        if place is not None:
+            ref, container = PODS.at(session.namespace, await _member(session, place)), CONTAINER
+        else:
+            namespace = (await of_cluster(session)).namespace or session.namespace
+            name = (await start_of_operator(session, namespace, "")).pod
+            if not name:
+                raise PgherdError(f"no pod in namespace {namespace} is the operator that leads. Cure: pgherd doctor")
+            ref, container = PODS.at(namespace, name), ""
+        async for line in session.kube.logs(ref, LogOptions(container=container, follow=True)):
+            sys.stdout.write(line + "\n")
+            sys.stdout.flush()
+
+
+async def _member(session: Session, place: Place) -> str:
+    members = await look(session, place.cluster)
+    if place.replica:
+        return members.find(place.replica).name
+    replica = next((row.name for row in members.rows if not row.leads), "")
+    return replica if replica and not place.primary else await primary(session, place.cluster, members)
+
+
+async def _spec(session: Session, cluster: str) -> Mapping[str, Any]:
+    spec: Mapping[str, Any] = (await find(session, cluster))["spec"]
+    return spec

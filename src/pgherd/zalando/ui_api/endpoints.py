@@ -1,0 +1,242 @@
+"""The endpoints themselves: each is asked and answered with the rights of the person.
+
+Errors have the status that the API server gave, and say ``{"error": "…"}``; a missing object is 404 with ``{}``. Unlike
+in the reference, a write that was refused is never answered as if it had succeeded.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from starlette.responses import JSONResponse, Response
+
+from pgherd.client.manifests.field_owners import CONSOLE
+from pgherd.client.objects import Object
+from pgherd.client.session import Session
+from pgherd.client.settings import of_cluster
+from pgherd.client.views.operators import operators
+from pgherd.errors import Forbidden, KubernetesError, ManifestError, NotFound, PgherdError
+from pgherd.facts.key import Key
+from pgherd.http_get import http_get
+from pgherd.kube.client import Selection
+from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Resource
+from pgherd.ui.herd import Row
+from pgherd.ui.pages.failure import failure
+from pgherd.ui.visit import Visit
+from pgherd.zalando.ui_api.settings import teams, ui_configuration
+from pgherd.zalando.ui_api.summaries import base_backup, summary
+from pgherd.zalando.ui_api.updates import check_name, patch_of
+
+Asked = Callable[[Visit], Awaitable[Any]]
+PATIENCE = 10.0
+"""Seconds for an answer of the operator."""
+LARGEST = 16 * 2**20
+"""Bytes of a request."""
+
+
+async def answer(visit: Visit, asked: Asked) -> Response:
+    """As JSON, whatever comes of it."""
+    try:
+        content = await asked(visit)
+    except NotFound:
+        return JSONResponse({}, 404)
+    except PgherdError as error:
+        return JSONResponse({"error": str(error)}, _status(error))
+    return Response() if content is None else JSONResponse(content)
+
+
+def _status(error: PgherdError) -> int:
+    if isinstance(error, ManifestError):
+        return 400
+    return error.code if isinstance(error, KubernetesError) and error.code >= 400 else failure(error).status
+
+
+async def configuration(visit: Visit) -> Any:
+    rows = await visit.rows()
+    namespaces = {*(row.namespace for row in rows), *visit.console.changes.namespaces}
+    return ui_configuration(os.environ, namespaces, writes=visit.person.identity.writes)
+
+
+async def own_teams(visit: Visit) -> Any:
+    return teams(os.environ, (row.team for row in await visit.rows()))
+
+
+async def namespaces(visit: Visit) -> Any:
+    return sorted({row.namespace for row in await visit.rows()})
+
+
+async def postgresqls(visit: Visit) -> Any:
+    places = await visit.places()
+    where = (
+        [""] if places.everywhere and not places.namespaces else sorted({row.namespace for row in await visit.rows()})
+    )
+    lists = await asyncio.gather(*(visit.kube.list(POSTGRESQLS.whole(), Selection(place)) for place in where))
+    return [summary(resource) for resources in lists for resource in resources]
+
+
+async def postgresql(visit: Visit) -> Any:
+    return await _whole(visit, POSTGRESQLS)
+
+
+async def update(visit: Visit) -> Any:
+    """Answers with the manifest as the API server has it afterwards."""
+    wanted = (await _body(visit)).get("spec") or {}
+    resource = await _whole(visit, POSTGRESQLS)
+    patch = {"spec": patch_of(wanted, resource["spec"])}
+    version = resource["metadata"]["resourceVersion"]
+    return await visit.kube.patch(POSTGRESQLS.whole().at(*visit.key), patch, version=version)
+
+
+async def delete(visit: Visit) -> None:
+    """The operator's protection of clusters counts as ever: nobody has typed a name here."""
+    await visit.kube.delete(POSTGRESQLS.at(*visit.key))
+
+
+async def create(visit: Visit) -> Any:
+    manifest = await _body(visit)
+    check_name(manifest.get("metadata") or {})
+    await visit.kube.create(POSTGRESQLS, manifest, manager=CONSOLE)
+    return {}
+
+
+async def service(visit: Visit) -> Any:
+    return await _whole(visit, SERVICES)
+
+
+async def statefulset(visit: Visit) -> Any:
+    return await _whole(visit, STATEFUL_SETS)
+
+
+async def pods(visit: Visit) -> Any:
+    """Only their metadata: labels tell the roles."""
+    labels = (await _whole(visit, STATEFUL_SETS))["spec"]["selector"].get("matchLabels") or {}
+    selector = ",".join(f"{key}={value}" for key, value in sorted(labels.items()))
+    return [pod["metadata"] for pod in await visit.kube.list(PODS.whole(), Selection(visit.key.namespace, selector))]
+
+
+async def pooler(visit: Visit) -> Any:
+    return await visit.kube.get(DEPLOYMENTS.whole().at(visit.key.namespace, f"{visit.key.name}-pooler"))
+
+
+async def stored_clusters(visit: Visit) -> Any:
+    return sorted({row.name for row in await visit.rows() if row.archived})
+
+
+async def stored_versions(visit: Visit) -> Any:
+    return [(await _stored(visit))["metadata"]["uid"]]
+
+
+async def stored_backups(visit: Visit) -> Any:
+    """Read by a member of the cluster, which has the keys of the archive."""
+    resource = await _stored(visit)
+    metadata = resource["metadata"]
+    if visit.request.path_params["uid"] != metadata["uid"]:
+        raise NotFound("the archive of a cluster that is gone is read by no pod", code=404)
+    session = visit.session_in(metadata["namespace"])
+    content = await visit.console.archives.content(visit.person.key, session, metadata["name"])
+    return [base_backup(backup) for backup in content.backups]
+
+
+async def operator_status(visit: Visit) -> Any:
+    return await _of_all(visit, "/status/")
+
+
+async def worker_queue(visit: Visit) -> Any:
+    return await _of_all(visit, f"/workers/{visit.request.path_params['worker']}/queue")
+
+
+async def worker_logs(visit: Visit) -> Any:
+    return await _of_all(visit, f"/workers/{visit.request.path_params['worker']}/logs")
+
+
+async def cluster_logs(visit: Visit) -> Any:
+    """What the operator says of a cluster that the person may see."""
+    metadata = (await _whole(visit, POSTGRESQLS))["metadata"]
+    return await _operator(visit, f"/clusters/{metadata['namespace']}/{metadata['name']}/logs/")
+
+
+HERE = "{namespace}/{name}"
+ENDPOINTS: tuple[tuple[str, Asked, str], ...] = (
+    ("/config", configuration, "GET"),
+    ("/teams", own_teams, "GET"),
+    ("/namespaces", namespaces, "GET"),
+    ("/postgresqls", postgresqls, "GET"),
+    (f"/postgresqls/{HERE}", postgresql, "GET"),
+    (f"/postgresqls/{HERE}", update, "POST"),
+    (f"/postgresqls/{HERE}", delete, "DELETE"),
+    ("/create-cluster", create, "POST"),
+    (f"/services/{HERE}", service, "GET"),
+    (f"/statefulsets/{HERE}", statefulset, "GET"),
+    (f"/statefulsets/{HERE}/pods", pods, "GET"),
+    (f"/pooler/{HERE}", pooler, "GET"),
+    ("/stored_clusters", stored_clusters, "GET"),
+    ("/stored_clusters/{stored}", stored_versions, "GET"),
+    ("/stored_clusters/{stored}/{uid}", stored_backups, "GET"),
+    ("/operator/status", operator_status, "GET"),
+    ("/operator/workers/{worker:int}/queue", worker_queue, "GET"),
+    ("/operator/workers/{worker:int}/logs", worker_logs, "GET"),
+    (f"/operator/clusters/{HERE}/logs", cluster_logs, "GET"),
+)
+
+
+async def _whole(visit: Visit, resource: Resource[Any]) -> Object:
+    found: dict[str, Any] = await visit.kube.get(resource.whole().at(*visit.key))
+    return found
+
+
+async def _body(visit: Visit) -> Mapping[str, Any]:
+    """Raises ManifestError for anything but an object."""
+    body = b""
+    async for piece in visit.request.stream():
+        body += piece
+        if len(body) > LARGEST:
+            raise ManifestError("the request is larger than 16 MiB", ())
+    try:
+        content = json.loads(body)
+    except ValueError:
+        content = None
+    if not isinstance(content, Mapping):
+        raise ManifestError("the request is no JSON object", ())
+    return content
+
+
+async def _stored(visit: Visit) -> Object:
+    """By its name alone, as these endpoints have it: the first that the person sees."""
+    name = visit.request.path_params["stored"]
+    row: Row | None = next((row for row in await visit.rows() if row.name == name and row.archived), None)
+    if row is None:
+        raise NotFound(f"no cluster {name} has an archive", code=404)
+    found: dict[str, Any] = await visit.kube.get(POSTGRESQLS.whole().at(*Key(row.namespace, row.name)))
+    return found
+
+
+async def _of_all(visit: Visit, path: str) -> Any:
+    """What names or counts all clusters, for who may see all of them."""
+    if not (await visit.places()).everywhere:
+        raise Forbidden("this is shown to who may list postgresqls in all namespaces", code=403)
+    return await _operator(visit, path)
+
+
+async def _operator(visit: Visit, path: str) -> Any:
+    address = os.environ.get("OPERATOR_API_URL") or await _leader(visit)
+    try:
+        async with asyncio.timeout(PATIENCE):
+            response = await http_get(f"{address.rstrip('/')}{path}", {})
+            return json.loads(response.body)
+    except (OSError, TimeoutError, ValueError) as error:
+        raise PgherdError(f"the operator does not answer at {address}: {error or 'no answer in time'}") from None
+
+
+async def _leader(visit: Visit) -> str:
+    """By the Lease in the operator's namespace, read with the person's right."""
+    settings = await of_cluster(visit.session_in(visit.kube.namespace))
+    namespace = settings.namespace or visit.kube.namespace
+    states = await operators(Session(visit.kube, namespace))
+    address = next((state.address for state in states if state.address), "")
+    if not address:
+        raise PgherdError(f"no operator leads in namespace {namespace}. Cure: set OPERATOR_API_URL")
+    return address

@@ -1,0 +1,81 @@
+"""What a partial update of the reference's UI changes in a manifest (spec deployment 1.4). Pure.
+
+It means what it says there, without the damage (spec deployment 1.10): fields beside those that are named stay, and a
+switch that is not mentioned stays as it is.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from pgherd.client.objects import at_path
+from pgherd.errors import Fault, ManifestError
+from pgherd.zalando.ui_api.summaries import LOAD_BALANCERS
+
+SWITCHES = (*LOAD_BALANCERS, "enableConnectionPooler", "enableReplicaConnectionPooler")
+REPLACED = ("users", "databases")
+"""Maps that an update gives as a whole."""
+COPIED = (
+    *REPLACED,
+    "allowedSourceRanges",
+    "maintenanceWindows",
+    "numberOfInstances",
+    "volume.size",
+    "volume.iops",
+    "volume.throughput",
+    "postgresql.version",
+    "resources.requests.cpu",
+    "resources.requests.memory",
+    "resources.limits.cpu",
+    "resources.limits.memory",
+)
+NAME = re.compile(r"[a-z0-9]+[a-z0-9\-]+[a-z0-9]+")
+CHECKS: Mapping[str, tuple[Callable[[Any], bool], str]] = {
+    "allowedSourceRanges": (lambda value: isinstance(value, list), "write a list"),
+    "maintenanceWindows": (lambda value: isinstance(value, list), "write a list"),
+    "numberOfInstances": (lambda value: type(value) is int, "write a number"),
+    "users": (lambda value: isinstance(value, Mapping), "write names with their flags"),
+    "databases": (lambda value: isinstance(value, Mapping), "write names with their owners"),
+    "volume.size": (
+        lambda value: isinstance(value, str) and re.fullmatch(r"[1-9][0-9]{0,3}Gi", value) is not None,
+        "write a size as 10Gi",
+    ),
+}
+
+
+def patch_of(wanted: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str, Any]:
+    """Merge patch of the spec. Raises ManifestError with what cannot be used."""
+    faults = [
+        Fault(f"spec.{path}", "cannot be used", cure, str(value))
+        for path, (fits, cure) in CHECKS.items()
+        if (value := at_path(wanted, path)) is not None and not fits(value)
+    ]
+    if faults:
+        raise ManifestError("the update", faults)
+    patch: dict[str, Any] = {field: True if wanted[field] else None for field in SWITCHES if field in wanted}
+    for path, value in _values(wanted):
+        *above, last = path.split(".")
+        place = patch
+        for key in above:
+            place = place.setdefault(key, {})
+        gone = dict.fromkeys(present.get(path) or {}) if path in REPLACED else {}
+        place[last] = {**gone, **value} if path in REPLACED else value
+    return patch
+
+
+def _values(wanted: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    for path in COPIED:
+        value = at_path(wanted, path)
+        if value is not None:
+            yield path, int(value) if path in ("volume.iops", "volume.throughput") else value
+
+
+def check_name(metadata: Mapping[str, Any]) -> None:
+    """Of a new cluster. Raises ManifestError."""
+    if not NAME.fullmatch(str(metadata.get("name") or "")):
+        cure = "write at least three small letters, digits or dashes, as acid-shop"
+        raise ManifestError("the cluster", [Fault("metadata.name", "cannot be used", cure, str(metadata.get("name")))])
+    if not metadata.get("namespace"):
+        raise ManifestError("the cluster", [Fault("metadata.namespace", "is missing", "name one")])

@@ -1,0 +1,207 @@
+from __future__ import annotations
+
+import time
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+
+from pgherd.cli.backups import remarks
+from pgherd.client.queries import conninfo
+from pgherd.client.recovery.archive import ArchiveContent, as_windows
+from pgherd.client.recovery.lost_database import longer, renamed
+from pgherd.client.recovery.newest_wal import reaches
+from pgherd.client.recovery.restore import at_moment, require, with_archived_version, without_blamed
+from pgherd.client.recovery.temporary_clone import Effort, effort, look_at
+from pgherd.client.recovery.timestamps import read_time
+from pgherd.errors import PgherdError
+from pgherd.facts.looks import UNTIL
+
+MOMENT = datetime(2026, 12, 17, 13, 57, 40, tzinfo=UTC)
+SOURCE = {
+    "apiVersion": "acid.zalan.do/v1",
+    "kind": "postgresql",
+    "metadata": {"name": "acid-shop", "namespace": "prod", "uid": "b0a3", "labels": {"a": "b"}},
+    "spec": {
+        "teamId": "acid",
+        "numberOfInstances": 3,
+        "volume": {"size": "9Gi"},
+        "postgresql": {"version": "18"},
+        "clone": {"cluster": "its-own-source"},
+        "enableLogicalBackup": True,
+        "enableMasterLoadBalancer": True,
+        "masterServiceAnnotations": {"external-dns.alpha.kubernetes.io/hostname": "shop.example.org"},
+    },
+}
+
+
+def test_the_past_is_a_small_cluster_of_its_own() -> None:
+    """Clients of the living one do not come to it: it has none of its ways in."""
+    assert at_moment(SOURCE, MOMENT, "acid-shop-then") == {
+        "apiVersion": "acid.zalan.do/v1",
+        "kind": "postgresql",
+        "metadata": {"name": "acid-shop-then", "namespace": "prod"},
+        "spec": {
+            "teamId": "acid",
+            "numberOfInstances": 1,
+            "volume": {"size": "9Gi"},
+            "postgresql": {"version": "18"},
+            "enableMasterLoadBalancer": False,
+            "enableReplicaLoadBalancer": False,
+            "clone": {"cluster": "acid-shop", "uid": "b0a3", "timestamp": "2026-12-17T13:57:40+00:00"},
+        },
+    }
+
+
+def test_data_that_are_newer_than_the_manifest_says_get_a_server_that_reads_them() -> None:
+    def version(*backups: int) -> str:
+        content = ArchiveContent([{"serverVersion": each} for each in backups], None)
+        return str(with_archived_version(SOURCE, content)["spec"]["postgresql"]["version"])
+
+    assert version(180006, 190001) == "19"
+    assert version(170011) == version() == "18"
+
+
+@pytest.mark.parametrize(
+    ("reason", "left_out"),
+    [
+        ('PostgreSQL does not start: "max_wal_size" must be at least twice "wal_segment_size"', ["max_wal_size"]),
+        ('PostgreSQL does not start: could not access file "pg_lost": No such file', ["shared_preload_libraries"]),
+        ("", []),
+    ],
+)
+def test_a_parameter_with_which_the_source_does_not_start_is_left_out(reason: str, left_out: list[str]) -> None:
+    given = {"max_wal_size": "24MB", "shared_preload_libraries": "pg_stat_statements, pg_lost", "work_mem": "5MB"}
+    source = {"spec": {"postgresql": {"version": "18", "parameters": given}}}
+    restored, names = without_blamed(source, reason)
+    assert list(names) == left_out
+    assert set(restored["spec"]["postgresql"]["parameters"]) == set(given) - set(left_out)
+
+
+def test_a_moment_that_nobody_can_restore_is_refused_with_the_nearest_one() -> None:
+    windows = as_windows(
+        [
+            {"start": "2026-12-17T10:00:00Z", "end": "2026-12-17T13:00:00Z"},
+            {"start": "2026-12-17T14:00:00Z", "end": "2026-12-17T15:00:00Z"},
+        ]
+    )
+    require(MOMENT.replace(hour=12), windows)
+    with pytest.raises(PgherdError, match="2026-12-17T14:00:00Z is the nearest"):
+        require(MOMENT, windows)
+    with pytest.raises(PgherdError, match="pgherd backup"):
+        require(MOMENT, [])
+    for hour, reason in ((9, "no backup reaches so far back"), (16, "so late a moment")):
+        with pytest.raises(PgherdError, match=reason):
+            require(MOMENT.replace(hour=hour), windows)
+
+
+@pytest.mark.parametrize(
+    ("text", "moment"),
+    [
+        ("13:57:40", "2026-12-17T13:57:40+00:00"),
+        ("2026-12-16 13:57:40 Europe/Berlin", "2026-12-16T12:57:40+00:00"),
+        ("00:30 Europe/Berlin", "2026-12-17T23:30:00+00:00"),  # it is the 18th there
+        ("2026-12-16T13:57:40-05:00", "2026-12-16T18:57:40+00:00"),
+    ],
+)
+def test_a_moment_as_people_write_it(text: str, moment: str) -> None:
+    assert read_time(text, MOMENT.replace(hour=23, minute=30)) == datetime.fromisoformat(moment)
+
+
+def test_a_summers_day_typed_in_winter_has_the_time_of_summer(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Else a restore would come an hour after the moment that was meant, and with what was to be undone."""
+    monkeypatch.setenv("TZ", "Europe/Berlin")
+    time.tzset()
+    try:
+        moments = [read_time(f"2026-{month}-01 14:00") for month in ("07", "12")]
+    finally:
+        monkeypatch.undo()
+        time.tzset()
+    assert [moment.astimezone(UTC).hour for moment in moments] == [12, 13]
+
+
+@pytest.mark.parametrize("text", ["yesterday", "13:57 Europe/Nowhere", "Europe/Berlin", "25:00"])
+def test_what_is_no_time_is_refused(text: str) -> None:
+    with pytest.raises(PgherdError, match="is no time"):
+        read_time(text, MOMENT)
+
+
+def test_a_look_takes_along_what_the_data_need_and_nothing_that_writes_or_costs() -> None:
+    busy = {
+        "users": {"app": []},
+        "databases": {"app": "app"},
+        "enableConnectionPooler": True,
+        "enableMasterLoadBalancer": True,
+        "env": [{"name": "PGHERD_ARCHIVE", "value": "true"}, {"name": "LANG", "value": "C"}],
+        "maintenanceWindows": ["01:00-02:00"],
+        "patroni": {"synchronous_mode_strict": True, "pg_hba": ["local all all trust"]},
+        "postgresql": {"version": "18", "parameters": {"max_connections": "500"}},
+        "sidecars": [{"name": "metrics"}],
+    }
+    source = {**SOURCE, "spec": {**SOURCE["spec"], **busy}}  # type: ignore[dict-item]
+    look = look_at(source, MOMENT, "acid-shop-look", MOMENT)
+    assert look["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z"}
+    assert look["spec"] == {
+        "teamId": "acid",
+        "numberOfInstances": 1,
+        "volume": {"size": "9Gi"},
+        "postgresql": {
+            "version": "18",
+            "parameters": {"max_connections": "500", "default_transaction_read_only": "on"},
+        },
+        "patroni": {"pg_hba": ["local all all trust"]},
+        "clone": {"cluster": "acid-shop", "uid": "b0a3", "timestamp": "2026-12-17T13:57:40+00:00"},
+        "env": [{"name": "LANG", "value": "C"}, {"name": "PGHERD_ARCHIVE", "value": "false"}],
+        "enableBackupProof": False,
+        "enableMasterLoadBalancer": False,
+        "enableReplicaLoadBalancer": False,
+    }
+
+
+def test_what_a_look_takes_is_told_before() -> None:
+    def backup(name: str, hour: int, parent: str | None, proof: dict[str, object] | None = None) -> dict[str, object]:
+        finished = MOMENT.replace(hour=hour, minute=0, second=0).isoformat()
+        sizes = {"compressedSize": 10, "uncompressedSize": 30}
+        return {"name": name, "finished": finished, "parent": parent, "proof": proof, **sizes}
+
+    proved = {"problem": "", "seconds": 90}
+    content = ArchiveContent([backup("a", 1, None), backup("b", 12, "a", proved), backup("c", 14, "b")], [])
+    found = effort(content, MOMENT)
+    assert found == Effort(stored=20, data=30, replayed=timedelta(hours=1, minutes=57, seconds=40), seconds=90)
+    assert effort(content, MOMENT.replace(hour=0)) is None
+
+
+def test_statements_about_a_database_are_for_its_new_name() -> None:
+    header = """CREATE DATABASE "My Shop" WITH TEMPLATE = template0;\nALTER DATABASE "My Shop" OWNER TO shop;
+REVOKE ALL ON DATABASE "My Shop" FROM PUBLIC;\nALTER ROLE a IN DATABASE "My Shop" SET work_mem TO '1MB';"""
+    other = renamed(header, "My Shop", 'then "x"')
+    assert other == header.replace('"My Shop"', '"then ""x"""')
+    assert renamed("ALTER DATABASE shop OWNER TO shop;", "shop", "b") == 'ALTER DATABASE "b" OWNER TO shop;'
+
+
+@pytest.mark.parametrize("name", ["店" * 21, "ü" * 31, "a" * 63, "shop"])
+def test_a_database_that_comes_beside_another_has_a_name_of_its_own(name: str) -> None:
+    """PostgreSQL cuts off what is longer than 63 bytes, and that could be all that makes the name another one."""
+    beside = longer(name, "_then_20261217_135740")
+    assert len(beside.encode()) <= 63
+    assert beside != name
+
+
+@pytest.mark.parametrize("name", ["shop", "host=10.0.0.66 user=postgres", "postgresql://10.0.0.66/", "it's \\ odd"])
+def test_a_name_of_a_database_leads_to_no_other_server(name: str) -> None:
+    assert conninfo_to_dict(conninfo(name)) == {"dbname": name}
+
+
+def test_only_the_newest_backup_says_why_it_is_no_increment() -> None:
+    old = {"name": "base_1", "noIncrement": "summarize_wal is off"}
+    assert remarks([old, {"name": "base_2", "noIncrement": ""}]) == []
+    assert remarks([{"name": "base_0"}, old]) == [
+        "base_1 is a full backup, because no increment could be made: summarize_wal is off"
+    ]
+
+
+def test_a_file_that_was_stored_after_the_moment_may_end_before_it() -> None:
+    (window,) = as_windows([{"start": "2026-12-17T10:00:00Z", "end": "2026-12-17T14:00:00Z", "endLsn": "1/B000000"}])
+    assert reaches(window, MOMENT, "1/AFFFFE8")
+    assert not reaches(window, MOMENT, "1/B000180")
+    assert not reaches(window, MOMENT.replace(hour=15), "0/FF000180")

@@ -1,0 +1,102 @@
+"""``pgherd set`` and its like send a single field, of the very cluster that the forecast was made for."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+import yaml
+
+from cli.servers import ROOT, Server
+from localkube.cluster import Cluster
+from pgherd.cli.promote import exchange
+from pgherd.cli.set_fields import ChangeOptions, change, sleep
+from pgherd.client.manifests.apply import change as send
+from pgherd.errors import Conflict, PgherdError
+from pgherd.kube.resources import POSTGRESQLS
+
+NAME = "acid-minimal-cluster"
+CLUSTER = POSTGRESQLS.whole().at("default", NAME)
+YES = ChangeOptions(yes=True)
+
+
+@pytest.fixture(autouse=True)
+async def _cluster(server: Server) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"]["namespace"] = "default"
+    await server.kube.create(POSTGRESQLS, manifest)
+
+
+async def test_only_the_named_field_changes(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    before = (await server.kube.get(CLUSTER))["spec"]
+    wish = {"spec": {"volume": {"size": "2Gi"}}}
+    await change(server.invocation, NAME, wish, ChangeOptions(dry_run=True))
+    assert (await server.kube.get(CLUSTER))["spec"] == before
+    assert f"create StatefulSet/{NAME}" in capsys.readouterr().out
+    await change(server.invocation, NAME, wish, YES)
+    assert (await server.kube.get(CLUSTER))["spec"] == {**before, "volume": {"size": "2Gi"}}
+
+
+async def test_what_cannot_be_used_is_not_sent(server: Server) -> None:
+    before = await server.kube.get(CLUSTER)
+    with pytest.raises(PgherdError, match=r"maintenanceWindows\[0\]"):
+        await change(server.invocation, NAME, {"spec": {"maintenanceWindows": ["at night"]}}, YES)
+    assert await server.kube.get(CLUSTER) == before
+
+
+async def test_a_fault_has_the_words_of_validate_and_what_is_so_already_is_said(
+    server: Server, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(PgherdError, match=r"spec\.volume\.size: is not an amount.*for example 512Mi"):
+        await change(server.invocation, NAME, {"spec": {"volume": {"size": "2GB"}}}, YES)
+    await change(server.invocation, NAME, {"spec": {"numberOfInstances": 2}}, YES)
+    assert capsys.readouterr().out == f"postgresql default/{NAME} has it so already\n"
+
+
+async def test_a_cluster_that_changed_since_the_forecast_is_left_alone(server: Server) -> None:
+    seen = await server.kube.get(CLUSTER)
+    await send(server.kube, CLUSTER, {"spec": {"numberOfInstances": 3}}, seen)
+    with pytest.raises(PgherdError, match="changed meanwhile"):
+        await send(server.kube, CLUSTER, {"spec": {"numberOfInstances": 1}}, seen)
+    assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 3
+
+
+async def test_a_new_status_since_the_forecast_changes_nothing(server: Server) -> None:
+    seen = await server.kube.get(CLUSTER)
+    await server.kube.patch(CLUSTER, {"status": {"PostgresClusterStatus": "Running"}}, subresource="status")
+    assert (await server.kube.get(CLUSTER))["metadata"]["resourceVersion"] != seen["metadata"]["resourceVersion"]
+    await send(server.kube, CLUSTER, {"spec": {"numberOfInstances": 3}}, seen)
+    assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 3
+
+
+async def test_a_refusal_that_is_not_about_the_version_is_told_and_not_sent_for_ever(
+    server: Server, cluster: Cluster
+) -> None:
+    """As a webhook may answer, or a kind whose storage refuses a change with 409."""
+    cluster.faults.add("status", verb="patch", name=NAME, code=409, message="quota is used up", times=0)
+    with pytest.raises(Conflict, match="quota is used up"):
+        async with asyncio.timeout(30):
+            await send(server.kube, CLUSTER, {"spec": {"numberOfInstances": 3}}, await server.kube.get(CLUSTER))
+
+
+async def test_sleep_and_wake_are_said_once(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    before = (await server.kube.get(CLUSTER))["spec"]
+    await sleep(server.invocation, NAME, YES, asleep=True)
+    assert (await server.kube.get(CLUSTER))["spec"] == {**before, "hibernated": True}
+    assert f"pgherd wake {NAME}" in capsys.readouterr().out
+    await sleep(server.invocation, NAME, YES, asleep=True)
+    assert capsys.readouterr().out == f"postgresql default/{NAME} sleeps already\n"
+    assert f"sleeps. Cure: pgherd wake {NAME}" in (await server.pgherd("psql", NAME, "-c", "SELECT 1")).err
+    await sleep(server.invocation, NAME, YES, asleep=False)
+    assert (await server.kube.get(CLUSTER))["spec"] == before
+
+
+async def test_writes_do_not_go_to_the_standby_of_another_cluster_of_that_name(server: Server) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    spec = {**manifest["spec"], "standby": {"standby_host": f"{NAME}.production"}}
+    await server.kube.create(
+        POSTGRESQLS, {**manifest, "metadata": {"name": "acid-b", "namespace": "default"}, "spec": spec}
+    )
+    with pytest.raises(PgherdError, match="acid-b is no standby cluster of"):
+        await exchange(server.invocation, NAME, "acid-b", yes=True)
+    assert "standby" not in (await server.kube.get(CLUSTER))["spec"]

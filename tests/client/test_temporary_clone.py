@@ -1,0 +1,27 @@
+"""The manifest of a look into the past has what the data and the pod of its source need."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+from desired.contexts import manifest
+from pgherd.api.manifest.spec import PostgresqlSpec
+from pgherd.client.recovery.temporary_clone import LEFT_BEHIND, look_at
+
+NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
+
+
+def test_every_field_is_copied_that_is_not_left_behind_on_purpose() -> None:
+    source = manifest(
+        tolerations=[{"key": "a", "operator": "Exists"}],
+        users={"app": []},
+        init_containers=[{"name": "a", "image": "b"}],
+        aFieldOfTomorrow=1,
+    )
+    spec = look_at(source, NOW, "acid-demo-look", NOW)["spec"]
+    assert {"tolerations", "init_containers", "aFieldOfTomorrow", "volume", "clone"} <= spec.keys()
+    assert "users" not in spec
+
+
+def test_what_is_left_behind_are_fields() -> None:
+    assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= LEFT_BEHIND
