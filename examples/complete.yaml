@@ -1,5 +1,5 @@
-# Everything that pgherd does today and that works on any cluster. Left out is what needs something of yours: a class of
-# storage, a certificate, an image for a sidecar. `pgherd explain postgresql.spec` shows all fields.
+# The features that work on any Kubernetes cluster. Those that need your own storage class, certificate or sidecar
+# image are omitted. `pgherd explain postgresql.spec` shows all fields.
 apiVersion: acid.zalan.do/v1
 kind: postgresql
 metadata:
@@ -36,7 +36,7 @@ spec:
   databases:
     app: app_owner
     reports: app_owner
-  # Databases with roles that own, write and read them; with logins, too, whose passwords are in Secrets.
+  # Databases with owner, writer and reader roles, and login roles whose passwords are in Secrets.
   preparedDatabases:
     shop:
       defaultUsers: true
@@ -71,18 +71,18 @@ spec:
       requests: {cpu: 50m, memory: 64Mi}
       limits: {cpu: 500m, memory: 100Mi}
 
-  # A dump each night. After `make up` it goes to a folder of the machine, see README.md.
+  # A nightly dump. With `make up` it is stored in a local directory.
   enableLogicalBackup: true
   logicalBackupSchedule: "30 00 * * *"
   logicalBackupRetention: 2 weeks
 
-  # Reached from outside by a load balancer, from these networks only.
+  # Exposed through a load balancer, to these networks only.
   enableMasterLoadBalancer: true
   allowedSourceRanges: [10.0.0.0/8, 127.0.0.0/8]
   serviceAnnotations:
     example.com/purpose: demo
 
-  # Where and when.
+  # Scheduling and maintenance windows.
   maintenanceWindows: ["Sat:01:00-05:00", "Sun:01:00-05:00"]
   podAnnotations:
     example.com/purpose: demo

@@ -1,4 +1,4 @@
-# What `make up` begins with: two members, a connection pooler before the primary, two users, two databases.
+# The cluster that `make up` creates: two members, a pooler for the primary, two users, two databases.
 apiVersion: acid.zalan.do/v1
 kind: postgresql
 metadata:

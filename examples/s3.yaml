@@ -1,6 +1,6 @@
-# WAL, base backups and logical backups of all clusters in an S3 store of your own, which has an authority of its own.
-# Put in your address, keys and certificate, make the buckets, and apply this to the namespace of the clusters. The
-# configuration takes the place of the operator's: keep what yours has besides.
+# Stores WAL, base backups and logical backups of all clusters in a self-hosted S3 store with a private CA.
+# Fill in your address, keys and certificate, create the buckets, and apply this to the clusters' namespace.
+# It replaces the operator's configuration, so copy your existing options into it.
 apiVersion: v1
 kind: Secret
 metadata:

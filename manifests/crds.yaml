@@ -68,10 +68,10 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
-                    description: Server parameters; every value is a string. A name that PostgreSQL does not have, and a value
-                      that it cannot read, are ignored with a warning. Most go to Patroni and are reloaded, or restarted where
-                      PostgreSQL needs it; a few are written into the pods, which then roll (shared_buffers, shared_preload_libraries,
-                      archive_command, ssl*, log*). `password_encryption` also chooses the hash of role passwords (default
+                    description: Server parameters; every value is a string. Unknown names and invalid values are ignored
+                      with a warning. Most parameters are applied through Patroni with a reload, or a restart if PostgreSQL
+                      requires one. A few are part of the pod template and cause a rolling update (shared_buffers, shared_preload_libraries,
+                      archive_command, ssl*, log*). `password_encryption` also selects the hash of role passwords (default
                       scram-sha-256).
                 required:
                 - version
@@ -87,14 +87,13 @@ spec:
                   size:
                     type: string
                     pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: Requested size. Volumes grow by themselves; for a smaller value `pgherd move` copies the
-                      data to new ones. A request that the volumes have not grown to, for example because of a quota, can
-                      be lowered.
+                    description: Requested size. A larger value expands the volumes. For a smaller value, `pgherd move` copies
+                      the data to new volumes. A request that was not fulfilled, for example because of a quota, can be lowered.
                   maxSize:
                     type: string
                     pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: The volumes of all members grow by themselves up to this size, a quarter at a time, as soon
-                      as 80 % of one are used. Without it they keep their size until somebody changes it.
+                    description: Limit for automatic growth. When one volume is 80 % full, the volumes of all members grow
+                      by a quarter, up to this size. If absent, volumes do not grow automatically.
                   iops:
                     type: integer
                     format: int32
@@ -137,7 +136,7 @@ spec:
                     description: Label selector for PVs, copied to the PVC template.
                   storageClass:
                     type: string
-                    description: Storage class of the volume claims. `pgherd move` brings claims that exist to it.
+                    description: Storage class of the volume claims. `pgherd move` migrates existing volumes to it.
                   subPath:
                     type: string
                     description: subPath of the data mount.
@@ -186,8 +185,8 @@ spec:
                   - mountPath
                   - name
                   - volumeSource
-                description: Further volumes of the database pods. One that is mounted where another already is, or on `/home/postgres/pgdata`,
-                  is left out with a warning.
+                description: Additional volumes of the database pods. A volume is skipped with a warning if its mount path
+                  is already in use or is `/home/postgres/pgdata`.
               allowedSourceRanges:
                 type: array
                 items:
@@ -214,15 +213,15 @@ spec:
                     description: '`CLONE_AWS_S3_FORCE_PATH_STYLE` as `1` or `0`.'
                   s3_secret_access_key:
                     type: string
-                    description: '`CLONE_AWS_SECRET_ACCESS_KEY`. Stands in clear text in the manifest; prefer `pod_environment_secret`.'
+                    description: '`CLONE_AWS_SECRET_ACCESS_KEY`. Stored in clear text in the manifest; prefer `pod_environment_secret`.'
                   s3_wal_path:
                     type: string
                     description: 'Full WAL path: `CLONE_WALE_S3_PREFIX`.'
                   timestamp:
                     type: string
                     pattern: ^([0-9]+)-(0[1-9]|1[012])-(0[1-9]|[12][0-9]|3[01])[Tt]([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)(\.[0-9]+)?(([+-]([01][0-9]|2[0-3]):[0-5][0-9]))$
-                    description: 'Restore from the archive up to this moment (exclusive), with a numeric UTC offset, e.g.
-                      `2026-05-04T10:00:00+00:00`. Absent: copy the running source.'
+                    description: 'Restore from the archive up to this point in time (exclusive), with a numeric UTC offset,
+                      e.g. `2026-05-04T10:00:00+00:00`. Absent: copy the running source.'
                   uid:
                     type: string
                     format: uuid
@@ -286,7 +285,7 @@ spec:
                     description: Schema that receives the lookup function.
                   sidecar:
                     type: boolean
-                    description: PgBouncer runs beside PostgreSQL in each database pod, instead of in pods of its own.
+                    description: Run PgBouncer as a sidecar in each database pod instead of in separate pods.
                   user:
                     type: string
                     description: Database role of the pooler. The superuser, protected and system names are replaced by the
@@ -304,12 +303,11 @@ spec:
                 description: Spilo image for this cluster.
               enableBackupProof:
                 type: boolean
-                description: Restore each new base backup into a volume of its own and examine it. The status says what came
-                  of it.
+                description: Verify each new base backup by restoring it to a separate volume. The status reports the result.
               enableServerCertificate:
                 type: boolean
-                description: Make a certificate for this cluster, where there is no section `tls`, and renew it. Clients find
-                  the authority to trust in `ca.crt` of the Secret `CLUSTER-certificate`.
+                description: Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is
+                  `ca.crt` in the Secret `CLUSTER-certificate`.
               enableConnectionPooler:
                 type: boolean
                 description: 'True: run a pooler in front of the master service. False: none. Unset: one runs if `connectionPooler`
@@ -322,13 +320,13 @@ spec:
                 description: Make the master service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableMasterNodePort:
                 type: boolean
-                description: Make the master service a NodePort service; beats LoadBalancer.
+                description: Make the master service a NodePort service; overrides LoadBalancer.
               enableMasterPoolerLoadBalancer:
                 type: boolean
                 description: Make the master pooler service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableMasterPoolerNodePort:
                 type: boolean
-                description: Make the master pooler service a NodePort service; beats LoadBalancer.
+                description: Make the master pooler service a NodePort service; overrides LoadBalancer.
               enableReplicaConnectionPooler:
                 type: boolean
                 description: Run a pooler in front of the replica service.
@@ -337,14 +335,14 @@ spec:
                 description: Make the replica service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableReplicaNodePort:
                 type: boolean
-                description: Make the replica service a NodePort service; beats LoadBalancer.
+                description: Make the replica service a NodePort service; overrides LoadBalancer.
               enableReplicaPoolerLoadBalancer:
                 type: boolean
                 description: Make the replica pooler service a LoadBalancer. Ignored when the matching NodePort switch is
                   on.
               enableReplicaPoolerNodePort:
                 type: boolean
-                description: Make the replica pooler service a NodePort service; beats LoadBalancer.
+                description: Make the replica pooler service a NodePort service; overrides LoadBalancer.
               enableShmVolume:
                 type: boolean
                 description: 'Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a
@@ -497,9 +495,9 @@ spec:
                 description: envFrom of the Postgres container, passed through.
               fastFailover:
                 type: boolean
-                description: 'With asynchronous replication: a replica takes over as soon as the primary''s pod is known to
-                  have ended, and what it did not have yet is lost. Without this the pod has until `ttl` to come back with
-                  every row. Synchronous clusters lose nothing and always do it.'
+                description: With asynchronous replication, promote a replica as soon as the primary's pod is known to have
+                  stopped. Transactions that the replica has not received are lost. By default the pod has `ttl` seconds to
+                  return with all its data. Synchronous clusters lose nothing and always fail over immediately.
               grants:
                 type: array
                 items:
@@ -507,7 +505,7 @@ spec:
                   properties:
                     role:
                       type: string
-                      description: 'Who gets them: a role of this cluster, with or without a login.'
+                      description: 'Role that receives the privileges: any role of this cluster, with or without LOGIN.'
                     database:
                       type: string
                       description: 'The database. Without `schema` the privileges are on the database itself: CONNECT, CREATE,
@@ -528,7 +526,7 @@ spec:
                         - CREATE
                         - CONNECT
                         - TEMPORARY
-                      description: What the role may do.
+                      description: Privileges to grant.
                     schema:
                       type: string
                       description: 'The schema. Without `tables` the privileges are on the schema itself: CREATE, USAGE.'
@@ -536,19 +534,18 @@ spec:
                       type: array
                       items:
                         type: string
-                      description: Tables and views of the schema. `*` means all, also those that are made later. The role
-                        may then use the schema, and with INSERT or UPDATE on all tables their sequences.
+                      description: Tables and views of the schema. `*` means all, including those created later. The role
+                        also gets USAGE on the schema. INSERT or UPDATE on all tables includes the use of their sequences.
                   required:
                   - role
                   - database
                   - privileges
-                description: Who may do what in which database. What is missing is given again; what is taken off the list
-                  is taken back.
+                description: Privileges of roles. Missing privileges are granted again. Privileges removed from the list are
+                  revoked.
               hibernated:
                 type: boolean
-                description: 'True: the cluster sleeps. It has no pods, no poolers and no dumps; volumes, Secrets and the
-                  archive stay, and nothing else in this manifest has to be changed for it. Without it, or with false, everything
-                  comes back as it was.'
+                description: Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no
+                  other field has to change. Remove the field or set it to false to start the cluster again.
               initContainers:
                 type: array
                 items:
@@ -1580,11 +1577,11 @@ spec:
               masterNodePort:
                 type: integer
                 format: int32
-                description: Node port of the master service. Counts only when the manifest itself sets `enableMasterNodePort`.
+                description: Node port of the master service. Applies only when the manifest itself sets `enableMasterNodePort`.
               masterPoolerNodePort:
                 type: integer
                 format: int32
-                description: Node port of the master pooler service. Counts only when the manifest itself sets `enableMasterPoolerNodePort`.
+                description: Node port of the master pooler service. Applies only when the manifest itself sets `enableMasterPoolerNodePort`.
               masterServiceAnnotations:
                 type: object
                 additionalProperties:
@@ -1731,7 +1728,7 @@ spec:
                   maximum_lag_on_failover:
                     type: integer
                     format: int64
-                    description: Most bytes that a candidate for failover may lag behind. 0 counts as absent.
+                    description: Maximum replica lag of a failover candidate, in bytes. 0 counts as absent.
                   pg_hba:
                     type: array
                     items:
@@ -1769,8 +1766,8 @@ spec:
                   ttl:
                     type: integer
                     format: int32
-                    description: Seconds that the leader lock lives without being renewed, at least `loop_wait` + 2 * `retry_timeout`.
-                      0 counts as absent.
+                    description: Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts
+                      as absent.
                 description: Patroni settings; snake_case because they map one to one to Patroni.
               podAnnotations:
                 type: object
@@ -1782,8 +1779,8 @@ spec:
                 description: Priority class of database pods.
               podSecurityRestricted:
                 type: boolean
-                description: Whether the pods of this cluster pass the restricted Pod Security Standard, see the option. In
-                  a cluster that was taken over from another operator only this field counts.
+                description: Make the pods comply with the restricted Pod Security Standard; see the option `pod_security_restricted`.
+                  A cluster taken over from another operator ignores the option and uses only this field.
               preparedDatabases:
                 type: object
                 additionalProperties:
@@ -1814,7 +1811,7 @@ spec:
                       type: string
                       description: Namespace of the secrets of the default users. Ignored with a warning unless `enable_cross_namespace_secret`.
                 description: Databases with owner, reader and writer roles, schemas and extensions. Present but empty (`{}`)
-                  makes one database named like the cluster, with `-` replaced by `_`.
+                  creates one database named like the cluster, with `-` replaced by `_`.
               removal:
                 type: object
                 properties:
@@ -1824,30 +1821,31 @@ spec:
                     - keep
                     - disable
                     - drop
-                    description: '`keep` (default): nothing. `disable`: they cannot log in any more. `drop`: they are dropped,
-                      and what they own goes to the owner of its database. Roles that a person made are never touched.'
+                    description: '`keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role
+                      and reassigns its objects to the owner of each database. Roles created by hand are never changed.'
                   databases:
                     type: string
                     enum:
                     - keep
                     - disable
                     - drop
-                    description: '`keep` (default): nothing. `disable`: nobody can connect any more, the data stay. `drop`:
-                      those are dropped that `destroyDataOf` names, too. Databases that a person made are never touched.'
+                    description: '`keep` (default) leaves the database unchanged. `disable` refuses connections and keeps
+                      the data. `drop` drops the database if `destroyDataOf` also lists it. Databases created by hand are
+                      never changed.'
                   destroyDataOf:
                     type: array
                     items:
                       type: string
-                    description: Databases that may be dropped with all their data. Each has to be written here.
-                description: What happens to roles and databases that leave this manifest. By default nothing, as in the reference.
+                    description: Databases that may be dropped with all their data. Each has to be listed by name.
+                description: Policy for roles and databases that are removed from this manifest. By default they are kept.
               replicaNodePort:
                 type: integer
                 format: int32
-                description: Node port of the replica service. Counts only when the manifest itself sets `enableReplicaNodePort`.
+                description: Node port of the replica service. Applies only when the manifest itself sets `enableReplicaNodePort`.
               replicaPoolerNodePort:
                 type: integer
                 format: int32
-                description: Node port of the replica pooler service. Counts only when the manifest itself sets `enableReplicaPoolerNodePort`.
+                description: Node port of the replica pooler service. Applies only when the manifest itself sets `enableReplicaPoolerNodePort`.
               replicaServiceAnnotations:
                 type: object
                 additionalProperties:
@@ -1856,8 +1854,8 @@ spec:
               resources:
                 type: object
                 properties: *id017
-                description: Requests and limits of the database container. The operator configuration gives defaults, least
-                  limits and largest requests; a limit below its request is raised to it.
+                description: Requests and limits of the database container. The operator configuration sets defaults, minimum
+                  limits and maximum requests; a limit below its request is raised to it.
               schedulerName:
                 type: string
                 description: Scheduler of database pods.
@@ -2013,7 +2011,7 @@ spec:
                       type: object
                       properties: *id017
                       description: Requests and limits of the sidecar.
-                description: Further containers of the database pods. They get the data volume and the variables POD_NAME,
+                description: Additional containers of the database pods. They get the data volume and the variables POD_NAME,
                   POD_NAMESPACE, POSTGRES_USER and POSTGRES_PASSWORD, which they cannot override. Refused while `enable_sidecars`
                   is off.
               spiloFSGroup:
@@ -2122,7 +2120,7 @@ spec:
                   - database
                   - tables
                 description: 'Change data capture for the FabricEventStream operator (`zalando.org/v1`). Entries force `wal_level:
-                  logical` and make the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
+                  logical` and create the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
                   per applicationId. Skipped when its CRD is not installed.'
               tls:
                 type: object
@@ -2328,14 +2326,14 @@ spec:
             properties:
               PostgresClusterStatus:
                 type: string
-                description: 'The condensed state: Creating, Updating, Running, or what failed.'
+                description: 'Summary: Creating, Updating, Running, or the kind of failure.'
               observedGeneration:
                 type: integer
                 format: int64
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -2344,28 +2342,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
@@ -2442,15 +2440,15 @@ spec:
             properties:
               enable_crd_registration:
                 type: boolean
-                description: 'Create the CRDs at start, or overwrite the spec of existing ones; their metadata is left alone.
-                  False: somebody else maintains them.'
+                description: Create the CRDs at startup, or overwrite the spec of existing ones and keep their metadata. Set
+                  to false if the CRDs are managed separately.
                 default: true
               crd_categories:
                 type: array
                 items:
                   type: string
                 description: Categories of the CRDs that the operator registers (`kubectl get all`). An empty list means `all`;
-                  only a ConfigMap can say none.
+                  only a ConfigMap can specify none.
               enable_lazy_spilo_upgrade:
                 type: boolean
                 description: An image change rewrites only the StatefulSet; running pods keep the old image until something
@@ -2479,7 +2477,7 @@ spec:
                 type: boolean
                 description: 'Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label;
                   false in Endpoints, with a master service without selector. Scale clusters to one pod before a change: clusters
-                  of several are left as they are, because their members would lose each other.'
+                  with several pods are left as they are, because their members would lose contact with each other.'
                 default: true
               docker_image:
                 type: string
@@ -2489,20 +2487,19 @@ spec:
                 type: integer
                 format: int32
                 minimum: 1
-                description: Number of clusters that are worked on at the same time.
+                description: Number of clusters that are reconciled concurrently.
                 default: 8
               resync_period:
                 type: string
-                description: Interval between full looks at all clusters.
+                description: Interval between full reconciliations of all clusters.
                 default: 30m
               repair_period:
                 type: string
-                description: Interval between further looks at clusters whose last operation failed.
+                description: Interval between retries for clusters whose last operation failed.
                 default: 5m
               enable_maintenance_windows:
                 type: boolean
-                description: 'Master switch. False: windows from manifest and configuration are ignored, every moment counts
-                  as allowed.'
+                description: If false, all maintenance windows are ignored and maintenance may run at any time.
                 default: true
               maintenance_windows:
                 type: array
@@ -2510,9 +2507,8 @@ spec:
                   type: string
                   pattern: ^\ *((Mon|Tue|Wed|Thu|Fri|Sat|Sun):(2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))-((2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))\
                     *$
-                description: 'Maintenance windows of clusters that have none of their own, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`.
-                  What waits for them says `maintenance_window_operations`. Entries that cannot be read are skipped with a
-                  notice.'
+                description: 'Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. `maintenance_window_operations`
+                  lists the operations that wait for them. Invalid entries are skipped with a notice.'
               maintenance_window_operations:
                 type: array
                 items:
@@ -2523,40 +2519,38 @@ spec:
                   - rolling_update
                   - restart
                   - pooler_update
-                description: 'What waits for a maintenance window, where there are any: `upgrade` of the major version, `node_departure`
-                  (switchover away from a node that is drained), `rolling_update` (pods made anew), `restart` (of PostgreSQL,
-                  for a parameter), `pooler_update` (pods of connection poolers). What is not in the list is done at once.
-                  The annotation `pgherd.io/maintenance-until` on a cluster lets everything go on until the time that it names.'
+                description: 'Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),
+                  `node_departure` (switchover away from a draining node), `rolling_update` (recreating pods), `restart` (of
+                  PostgreSQL, for a parameter), `pooler_update` (recreating pooler pods). Other operations run immediately.
+                  The annotation `pgherd.io/maintenance-until` on a cluster allows all operations until the given time.'
               max_updating_clusters:
                 type: integer
                 format: int32
                 minimum: 0
-                description: 'How many clusters at a time take over what no manifest asked for: a changed configuration, a
-                  new release of the operator. When one does not get well, the others wait until it is mended; a corrected
-                  configuration reaches it first. 0: no limit.'
+                description: 'Maximum number of clusters that roll out a new operator configuration or release at the same
+                  time. If one stays unhealthy, the others wait until it is fixed; it receives a corrected configuration first.
+                  0: no limit.'
                 default: 3
               enable_backup_proof:
                 type: boolean
-                description: Restore each new base backup into a volume of its own and examine it, at the times of `backup_proof_schedule`;
-                  manifest `enableBackupProof` wins. Only pgherd's own image has the program for it. For that while each cluster
-                  needs a volume more, as large as that of a member.
+                description: Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof`
+                  wins. Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
               backup_proof_schedule:
                 type: string
                 pattern: ^(\d+|\*)(/\d+)?(\s+(\d+|\*)(/\d+)?){4}$
-                description: Cron schedule, in UTC, at which the newest base backup is restored to prove it. Where it was
-                  proved already, nothing is done.
+                description: Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified
+                  is skipped.
                 default: 0 5 * * *
               enable_server_certificates:
                 type: boolean
-                description: Make a certificate for each cluster without a section `tls`, signed by an authority of the cluster's
-                  own, and renew it without a restart; manifest `enableServerCertificate` wins. Clients verify the database
-                  with `ca.crt` of the Secret `CLUSTER-certificate`, as operator and poolers do. Without it pods sign their
-                  certificates themselves, which encrypts and proves nothing. Switched on, it makes the pods of existing clusters
-                  anew.
+                description: Issue a certificate for each cluster without `tls`, signed by a per-cluster CA, and renew it
+                  without a restart; manifest `enableServerCertificate` wins. Clients, poolers and the operator verify the
+                  server with `ca.crt` in the Secret `CLUSTER-certificate`. If false, pods use self-signed certificates, which
+                  encrypt but do not authenticate. Enabling this option recreates the pods of existing clusters.
               set_memory_request_to_limit:
                 type: boolean
                 description: Raise the memory request of every container that we build to its memory limit; `max_memory_request`
-                  still counts afterwards.
+                  still applies afterwards.
               enable_shm_volume:
                 type: boolean
                 description: Mount a memory-backed `/dev/shm` in the database container. A manifest can only switch it on.
@@ -2571,21 +2565,21 @@ spec:
                 items:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                description: Complete Kubernetes containers for every database pod, with name and image. On equal names the
+                description: Complete Kubernetes containers forevery database pod, with name and image. On equal names the
                   manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap;
-                  `enable_sidecars` does not concern it.
+                  `enable_sidecars` does not affect it.
               min_instances:
                 type: integer
                 format: int32
                 minimum: -1
-                description: Least number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
-                  `max_instances`.
+                description: Minimum number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins
+                  over `max_instances`.
                 default: -1
               max_instances:
                 type: integer
                 format: int32
                 minimum: -1
-                description: Largest number of members; -1 for none. 0 is a real limit and scales everything to nothing.
+                description: Maximum number of members; -1 for none. 0 is a real limit and scales every cluster to zero.
                 default: -1
               ignore_instance_limits_annotation_key:
                 type: string
@@ -2631,7 +2625,7 @@ spec:
                     description: Days after which roles left over from rotation are dropped; checked only when a rotation
                       happens or rotation is switched off for a user. Raised to twice the interval (with a warning) if smaller.
                     default: 120
-                description: Roles of the database system, and how their passwords rotate.
+                description: System roles and password rotation.
               major_version_upgrade:
                 type: object
                 properties:
@@ -2643,8 +2637,8 @@ spec:
                     - full
                     description: '`off`: operator never runs the upgrade script except for teams on the allow list; `manual`:
                       a higher version in the manifest triggers it; `full`: in addition clusters below `minimal_major_version`
-                      are taken to `target_major_version` without touching the manifest. ConfigMap values are not checked;
-                      an unknown word behaves like `manual`.'
+                      are upgraded to `target_major_version` without touching the manifest. ConfigMap values are not checked;
+                      an unknown value behaves like `manual`.'
                     default: manual
                   major_version_upgrade_team_allow_list:
                     type: array
@@ -2660,7 +2654,7 @@ spec:
                     type: string
                     description: Version used for clusters below the minimum in mode `full`.
                     default: '18'
-                description: When clusters are taken to a newer major version.
+                description: Policy for major version upgrades.
               kubernetes:
                 type: object
                 properties:
@@ -2825,7 +2819,7 @@ spec:
                       (101:103 where no ids are set), no privilege escalation, no capabilities, seccomp RuntimeDefault, and
                       for the database a read-only root file system with volumes at `/run` and `/tmp`, which needs pgherd''s
                       own image. Wins over `spilo_privileged`, `spilo_allow_privilege_escalation` and `additional_pod_capabilities`.
-                      Does not count for clusters that were taken over from another operator; manifest `podSecurityRestricted`
+                      Does not apply to clusters that were taken over from another operator; manifest `podSecurityRestricted`
                       wins.'
                   watched_namespace:
                     type: string
@@ -2848,19 +2842,19 @@ spec:
                   enable_network_policies:
                     type: boolean
                     description: Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's
-                      API, and `network_policy_clients` the database. `false` removes them again; while it is not set nobody
-                      looks at them.
+                      API, and `network_policy_clients` the database. `false` deletes the policies. If unset, existing policies
+                      are left alone.
                   network_policy_clients:
                     type: array
                     items:
                       type: string
                     description: 'Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers.
-                      Empty: everybody may.'
+                      Empty: no restriction.'
                   network_policy_operators:
                     type: array
                     items:
                       type: string
-                    description: 'Namespaces and address ranges that may reach all ports, beside the operator''s namespace:
+                    description: 'Namespaces and address ranges that may reach all ports, in addition to the operator''s namespace:
                       monitoring, or an operator outside of Kubernetes.'
                   storage_resize_mode:
                     type: string
@@ -2871,7 +2865,7 @@ spec:
                     - 'off'
                     description: 'How a larger `volume.size` is applied. `pvc`: patch the PVC; `ebs`: resize the EBS volume
                       and the file system directly; `mixed`: adjust size, type, iops and throughput through the AWS API, then
-                      patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown words behave like `pvc`.'
+                      patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown values behave like `pvc`.'
                     default: pvc
                   enable_init_containers:
                     type: boolean
@@ -2894,7 +2888,7 @@ spec:
                     default: '{username}.{cluster}.credentials.{tprkind}.{tprgroup}'
                   cluster_domain:
                     type: string
-                    description: DNS domain of the Kubernetes cluster, for names in certificates that pgherd makes. The operator
+                    description: DNS domain of the Kubernetes cluster, for names in certificates that pgherd issues. The operator
                       itself connects to the address of the leader's pod.
                     default: cluster.local
                   oauth_token_secret_name:
@@ -2936,8 +2930,8 @@ spec:
                         template:
                           type: boolean
                           description: 'Treat the keys as numbered prefixes: `user1`, `password1`, `inrole1`, `user2` …'
-                    description: 'Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret,
-                      as `key:value` pairs with commas between.'
+                    description: 'Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
+                      `key:value` pairs with commas between.'
                   pod_role_label:
                     type: string
                     description: Label that Patroni keeps on pods with the role (`master`/`replica`); also set on services,
@@ -2947,8 +2941,8 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
-                    description: Labels put on all objects of a cluster and used in all selectors. They do not change under
-                      a cluster of several pods.
+                    description: Labels put on all objects of a cluster and used in all selectors. A change is not applied
+                      to a cluster with several pods.
                     default:
                       application: spilo
                   inherited_labels:
@@ -2980,10 +2974,10 @@ spec:
                   delete_annotation_date_key:
                     type: string
                     description: Name of an annotation that must hold today's date (`YYYY-MM-DD`, operator local time) at
-                      the moment of deletion, else child objects are kept. Empty = check off.
+                      the time of deletion, else child objects are kept. Empty = check off.
                   delete_annotation_name_key:
                     type: string
-                    description: Name of an annotation that must hold the cluster name at the moment of deletion, else child
+                    description: Name of an annotation that must hold the cluster name at the time of deletion, else child
                       objects are kept. Empty = check off.
                   node_readiness_label:
                     type: object
@@ -2997,7 +2991,7 @@ spec:
                     - AND
                     - OR
                     description: 'How node readiness labels join the required terms of a manifest: `OR` adds one more term,
-                      `AND` adds to every term. Empty: the manifest alone counts.'
+                      `AND` adds to every term. Empty: only the manifest''s terms apply.'
                   custom_pod_annotations:
                     type: object
                     additionalProperties:
@@ -3040,7 +3034,7 @@ spec:
                     enum:
                     - ordered_ready
                     - parallel
-                    description: Whether a StatefulSet starts its pods one after another or all at once.
+                    description: '`ordered_ready` starts the pods of a cluster one at a time, `parallel` all at once.'
                     default: ordered_ready
                   persistent_volume_claim_retention_policy:
                     type: object
@@ -3066,8 +3060,8 @@ spec:
                       of prepared databases.'
                   enable_finalizers:
                     type: boolean
-                    description: Hold the deletion of a `postgresql` object back with the finalizer `postgres-operator.acid.zalan.do`
-                      until its child objects are gone. False takes the finalizer away again.
+                    description: Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do`
+                      until its child objects are deleted. False removes the finalizer.
                 description: How clusters are laid out on Kubernetes.
               postgres_pod_resources:
                 type: object
@@ -3093,12 +3087,12 @@ spec:
                   min_cpu_limit:
                     type: string
                     pattern: ^(|\d+m|\d+(\.\d{1,3})?)$
-                    description: 'Least CPU limit of the database container: smaller and missing limits are raised, with the
-                      event `ResourceLimits`. Empty for none.'
+                    description: 'Minimum CPU limit of the database container: smaller and missing limits are raised, with
+                      the event `ResourceLimits`. Empty for none.'
                   min_memory_limit:
                     type: string
                     pattern: ^(|\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: 'Least memory limit of the database container: smaller and missing limits are raised, with
+                    description: 'Minimum memory limit of the database container: smaller and missing limits are raised, with
                       the event `ResourceLimits`. Empty for none.'
                   max_cpu_request:
                     type: string
@@ -3110,7 +3104,7 @@ spec:
                     pattern: ^(|\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
                     description: Upper bound for the memory request of the Postgres container, applied last. Empty or unparsable
                       = off.
-                description: Default, least and largest resources of database containers.
+                description: Default, minimum and maximum resources of database containers.
               timeouts:
                 type: object
                 properties:
@@ -3132,11 +3126,11 @@ spec:
                     default: 10m
                   ready_wait_interval:
                     type: string
-                    description: No effect; the environment variable `CRD_READY_WAIT_INTERVAL` counts.
+                    description: No effect; use the environment variable `CRD_READY_WAIT_INTERVAL`.
                     default: 4s
                   ready_wait_timeout:
                     type: string
-                    description: No effect; the environment variable `CRD_READY_WAIT_TIMEOUT` counts.
+                    description: No effect; use the environment variable `CRD_READY_WAIT_TIMEOUT`.
                     default: 30s
                   patroni_api_check_interval:
                     type: string
@@ -3146,7 +3140,7 @@ spec:
                     type: string
                     description: Total time for such retries.
                     default: 5s
-                description: How long the operator waits, and how often it looks.
+                description: Timeouts and polling intervals.
               load_balancer:
                 type: object
                 properties:
@@ -3167,17 +3161,19 @@ spec:
                     description: Type LoadBalancer for the replica pooler service unless the manifest says otherwise.
                   enable_master_node_port:
                     type: boolean
-                    description: Type NodePort for the master service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the master service unless the manifest says otherwise; overrides LoadBalancer.
                       The port is chosen by Kubernetes.
                   enable_master_pooler_node_port:
                     type: boolean
-                    description: Type NodePort for the master pooler service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the master pooler service unless the manifest says otherwise; overrides
+                      LoadBalancer.
                   enable_replica_node_port:
                     type: boolean
-                    description: Type NodePort for the replica service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the replica service unless the manifest says otherwise; overrides LoadBalancer.
                   enable_replica_pooler_node_port:
                     type: boolean
-                    description: Type NodePort for the replica pooler service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the replica pooler service unless the manifest says otherwise; overrides
+                      LoadBalancer.
                   custom_service_annotations:
                     type: object
                     additionalProperties:
@@ -3260,15 +3256,15 @@ spec:
                     default: 30 00 * * *
                   logical_backup_docker_image:
                     type: string
-                    description: Image of the backup job. `pgherd/postgres` makes dumps, too.
+                    description: Image of the backup job. `pgherd/postgres` also works.
                     default: ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1
                   logical_backup_format:
                     type: string
                     enum:
                     - sql
                     - databases
-                    description: '`sql`: one file by `pg_dumpall`. `databases`: one file for each database, several made at
-                      once, in the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with pgherd''s
+                    description: '`sql`: one file by `pg_dumpall`. `databases`: one file for each database, dumped in parallel,
+                      in the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with pgherd''s
                       own image).'
                     default: sql
                   logical_backup_provider:
@@ -3312,7 +3308,7 @@ spec:
                   logical_backup_s3_retention_time:
                     type: string
                     description: '`LOGICAL_BACKUP_S3_RETENTION_TIME`, e.g. `3 days`; manifest `logicalBackupRetention` wins.
-                      Empty = keep all. The reference''s image heeds it with the provider `s3` only.'
+                      Empty = keep all. The Zalando operator''s image applies it with the provider `s3` only.'
                   logical_backup_google_application_credentials:
                     type: string
                     description: '`LOGICAL_BACKUP_GOOGLE_APPLICATION_CREDENTIALS` when not empty (provider `gcs`).'
@@ -3373,7 +3369,7 @@ spec:
                     description: 'False: the operator never connects to Postgres (no roles, databases, extensions). Command
                       line `-nodatabaseaccess` forces false.'
                     default: true
-                description: Switches for looking into the operator.
+                description: Debugging options.
               teams_api:
                 type: object
                 properties:
@@ -3430,14 +3426,14 @@ spec:
                   enable_postgres_team_crd:
                     type: boolean
                     description: Watch `PostgresTeam` objects and honour additional teams and members. The PostgresTeam CRD
-                      must be installed beforehand; the operator does not register it.
+                      must be installed first; the operator does not register it.
                     default: true
                   enable_postgres_team_crd_superusers:
                     type: boolean
                     description: Honour `additionalSuperuserTeams` as well.
                   enable_team_member_deprecation:
                     type: boolean
-                    description: Rename roles of former team members by appending `role_deletion_suffix` and revoke LOGIN;
+                    description: Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN;
                       undo this when the member returns.
                   role_deletion_suffix:
                     type: string
@@ -3562,7 +3558,7 @@ spec:
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -3571,28 +3567,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
@@ -3662,14 +3658,14 @@ spec:
                   type: array
                   items:
                     type: string
-                description: Team to further teams, whose members also get login roles in its clusters.
+                description: Maps a team to additional teams whose members also get login roles in its clusters.
               additionalSuperuserTeams:
                 type: object
                 additionalProperties:
                   type: array
                   items:
                     type: string
-                description: Team to further teams, whose members become superusers in its clusters; counts only with the
+                description: Maps a team to additional teams whose members become superusers in its clusters. Requires the
                   option `enable_postgres_team_crd_superusers`.
               additionalMembers:
                 type: object
@@ -3677,8 +3673,8 @@ spec:
                   type: array
                   items:
                     type: string
-                description: Team to further user names. The team need not be known to the Teams API, and no Teams API is
-                  needed.
+                description: Maps a team to additional user names. Works without a Teams API, and for teams that it does not
+                  know.
             description: Teams and members besides the Teams API's.
           status:
             type: object
@@ -3690,7 +3686,7 @@ spec:
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -3699,28 +3695,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
@@ -3788,36 +3784,35 @@ spec:
                 - Demote
                 - Move
                 - Restore
-                description: 'What is done: `Switchover` hands the leadership to a replica, `Failover` gives it to a member
-                  while nobody leads, `Restart` and `Reload` are about PostgreSQL in one member or all, `Rebuild` copies a
-                  replica anew, `Pause` and `Resume` switch Patroni''s automatic off and on, `Upgrade` is created by the operator
-                  for a higher `spec.postgresql.version`, `Restore` gives the cluster the data of an earlier moment, `Revert`
-                  returns to the data that a member kept from before either, `Confirm` removes them, `Rotate` gives one role
-                  or all that rotate new passwords now, `Backup` makes a full base backup, `Promote` and `Demote` change whether
-                  a cluster takes writes or follows `spec.standby`, although its source objects or does not answer, `Move`
-                  gives each member a new volume of the class and size that the manifest names.'
+                description: Action to perform. `Switchover` makes a replica the primary. `Failover` promotes a member when
+                  there is no leader. `Restart` and `Reload` apply to PostgreSQL on one member or all. `Rebuild` reinitializes
+                  a replica. `Pause` and `Resume` turn Patroni's maintenance mode on and off. `Upgrade` is created by the
+                  operator when `spec.postgresql.version` is raised. `Restore` performs point-in-time recovery in place. `Revert`
+                  returns to the data kept from before an upgrade or restore, and `Confirm` deletes that data. `Rotate` changes
+                  the password of one role, or of all roles with rotation. `Backup` takes a full base backup. `Promote` and
+                  `Demote` force a cluster to accept writes or to follow `spec.standby`, even if the check of its source fails
+                  or the source is unreachable. `Move` gives each member a new volume with the class and size in the manifest.
               arguments:
                 type: object
                 additionalProperties:
                   type: string
-                description: '`to`: the member that shall lead (`Switchover`, `Failover`). `member`: the member that is meant
-                  (`Rebuild`; with `Restart` and `Reload` all are when it is absent). `role`: the role that gets a new password
-                  (`Rotate`). With `Upgrade`: `to` is the version, `strategy` = `logical` has it follow the living one before
-                  it takes over, `check` = `true` only looks for what would be in the way, `wayBack` = `false` has no replica
-                  keep the former data. With `Restore`: `at` is the moment, such as `2026-12-31T14:05:00Z`, and `check` the
-                  same.'
+                description: '`to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart`
+                  and `Reload` default to all). `role`: the role that gets a new password (`Rotate`). For `Upgrade`: `to`
+                  is the version, `strategy` = `logical` replicates to the new version before switching, `check` = `true`
+                  only runs the checks, and `wayBack` = `false` keeps no previous data for a rollback. For `Restore`: `at`
+                  is the point in time, such as `2026-12-31T14:05:00Z`, and `check` works as for `Upgrade`.'
               approved:
                 type: boolean
-                description: '`false` holds the operation back until somebody sets `true`. Absent: nobody has to approve.'
+                description: If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.
               startingDeadlineSeconds:
                 type: integer
                 format: int32
-                description: 'Seconds after its creation within which the operation has to begin; later it fails. Absent:
-                  it waits for ever.'
+                description: The operation fails unless it starts within this many seconds of its creation. If absent, it
+                  waits forever.
             required:
             - cluster
             - action
-            description: What shall be done with one PostgreSQL cluster, once.
+            description: A one-time operation on a PostgreSQL cluster.
           status:
             type: object
             description: Written by the operator only.
@@ -3827,18 +3822,18 @@ spec:
                 description: Pending, Running, Succeeded or Failed.
               message:
                 type: string
-                description: How far it is, or what came of it.
+                description: Progress or result.
               startTime:
                 type: string
                 format: date-time
-                description: When it began.
-              completionTime:
+                description: Time at which the operation started.
+              Time at which the operation finished.:
                 type: string
                 format: date-time
                 description: When it ended.
               steps:
                 type: array
-                description: In the order in which they began.
+                description: Steps in the order in which they started.
                 items:
                   type: object
                   required:
@@ -3846,24 +3841,24 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: What is done.
+                      description: Name of the step.
                     state:
                       type: string
                       description: Running, Succeeded or Failed.
                     message:
                       type: string
-                      description: What came of it, where there is more to say.
+                      description: Details of the result, if any.
                     startTime:
                       type: string
                       format: date-time
-                      description: When it began.
+                      description: Time at which the step started.
                     completionTime:
                       type: string
                       format: date-time
-                      description: When it was over.
+                      description: Time at which the step finished.
                     before:
                       type: object
-                      description: What was there before; the step is over when that has changed.
+                      description: State before the step. The step is complete once this state has changed.
                       additionalProperties:
                         type: string
     additionalPrinterColumns:

@@ -1,4 +1,4 @@
-# Keys of k9s on the list of postgresqls. Copy this to the plugins.yaml that `k9s info` names.
+# k9s shortcuts for the postgresqls view. Copy this to the plugins.yaml that `k9s info` shows.
 plugins:
   pgherd-status:
     shortCut: Shift-S
@@ -9,14 +9,14 @@ plugins:
     args: [-c, 'pgherd status "$1" -n "$2" --context "$3" | less -R', sh, $NAME, $NAMESPACE, $CONTEXT]
   pgherd-why:
     shortCut: Shift-W
-    description: What was done, and why
+    description: History of changes
     scopes: [postgresqls]
     command: sh
     background: false
     args: [-c, 'pgherd why "$1" -n "$2" --context "$3" | less -R', sh, $NAME, $NAMESPACE, $CONTEXT]
   pgherd-plan:
     shortCut: Shift-P
-    description: What would be done now
+    description: Pending changes
     scopes: [postgresqls]
     command: sh
     background: false
@@ -30,7 +30,7 @@ plugins:
     args: [psql, $NAME, -n, $NAMESPACE, --context, $CONTEXT]
   pgherd-switchover:
     shortCut: Shift-O
-    description: Hand the leadership to a replica
+    description: Switch over to a replica
     scopes: [postgresqls]
     command: pgherd
     background: false

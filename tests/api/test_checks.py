@@ -31,7 +31,7 @@ def named(name: str, **spec: Any) -> dict[str, Any]:
         ("minimal-cluster", "acid", ["does not begin with the team"]),
         ("acid-", "acid", ["does not begin with the team", "cannot be the name of a Service"]),
         ("acid", "acid", ["does not begin with the team"]),
-        ("acid-" + "x" * 54, "acid", ["is too long: its Service acid-" + "x" * 54 + "-repl could not be made"]),
+        ("acid-" + "x" * 54, "acid", ["is too long: its Service acid-" + "x" * 54 + "-repl cannot be created"]),
         ("acid-a.b", "acid", ["cannot be the name of a Service"]),
         ("acid-x", "", ["is empty"]),
     ],

@@ -1,4 +1,4 @@
-"""What is made from the models for people: explanations, pages, examples, editor schemas."""
+"""Documentation generated from the models: explanations, pages, examples, editor schemas."""
 
 from __future__ import annotations
 
@@ -138,7 +138,7 @@ def test_reference_pages_name_every_field(kind: str) -> None:
 def test_compatibility_page_lists_every_field_and_option() -> None:
     page = compatibility_page()
     assert "| `spec.postgresql.version` | [differs](#differences) | 12 to 18 |" in page
-    assert "| `timeouts.ready_wait_interval` | no effect | as in the reference |" in page
+    assert "| `timeouts.ready_wait_interval` | no effect | as in the Zalando operator |" in page
     assert "| `kubernetes.secret_name_template` | [differs](#differences) | the default of the schema |" in page
     assert "| `scalyr.scalyr_image` | supported | deprecated |" in page
     assert "understood" not in page

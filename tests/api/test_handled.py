@@ -150,7 +150,7 @@ def test_the_page_tells_of_nothing_else() -> None:
     assert told == {path for path in said if path.rpartition(".")[0] not in said}
 
 
-def test_options_that_do_not_count_are_told_where_somebody_set_them() -> None:
+def test_options_without_effect_are_reported_when_set() -> None:
     given = {
         "aws_or_gcp": {"log_s3_bucket": "logs"},
         "timeouts": {"pod_label_wait_timeout": "3m"},

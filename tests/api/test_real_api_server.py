@@ -137,7 +137,7 @@ def refused(configuration: dict[str, Any]) -> list[str]:
 
 
 def test_the_server_agrees_about_every_option(server: KubeServer) -> None:
-    """What the server refuses we refuse; the other way round only for what stops the reference as well."""
+    """The models reject all that the server rejects, plus only what also stops the Zalando operator."""
     differing = []
     for index, configuration in enumerate(configurations()):
         if index % 2:

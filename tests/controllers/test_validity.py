@@ -34,10 +34,10 @@ def said(found: PlannedPass) -> tuple[str, str, str]:
 @pytest.mark.parametrize(
     ("spec", "message"),
     [
-        ({"users": {"Robert'); --": []}}, "is not a role name; no role of this cluster can be made"),
+        ({"users": {"Robert'); --": []}}, "is not a role name; no role of this cluster can be created"),
         ({"users": {"a": ["login", "nologin"]}}, "spec.users.a: has the flags LOGIN and NOLOGIN; keep one of them"),
         ({"initContainers": [{"name": "a"}]}, "spec.initContainers[0].image: is required; name an image"),
-        ({"volume": {"size": "1e999Gi"}}, "spec.volume.size: is not an amount that Kubernetes knows"),
+        ({"volume": {"size": "1e999Gi"}}, "spec.volume.size: is not a valid Kubernetes quantity"),
     ],
 )
 async def test_what_cannot_be_used_is_not_begun(spec: dict[str, Any], message: str) -> None:

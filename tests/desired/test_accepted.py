@@ -63,7 +63,7 @@ def create_namespace(server: KubeServer, name: str) -> None:
 
 
 def create_as_patroni(server: KubeServer, manifest: dict[str, Any], namespace: str) -> None:
-    """The bare object that somebody else makes before we mark it."""
+    """The bare object that another controller creates before we mark it."""
     kind, name = manifest["kind"], manifest["metadata"]["name"]
     body: dict[str, Any] = {"metadata": {"name": name, "annotations": {"leader": "acid-shop-0"}}}
     if kind == "Service":

@@ -1,4 +1,4 @@
-"""What a person should know about a manifest that works: said once, with the field, the consequence and the cure."""
+"""Warnings about a valid manifest appear once, with the field, the consequence and the fix."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
         ({"users": {"zalando": [], "postgres": []}}, {}, "spec.users.postgres"),
         ({"users": {"zalando": [], "pooler": []}, "enableConnectionPooler": True}, {}, "spec.users.pooler"),
         ({"users": {"zalando": [], "admin": []}}, {}, "spec.users.admin"),
-        ({"databases": {"foo": "nobody"}}, {}, "spec.databases.foo"),
+        ({"databases": {"foo": "unknown"}}, {}, "spec.databases.foo"),
         ({"env": [{"name": "BACKUP_NUM_TO_RETAIN", "value": "2 weeks"}]}, {}, "spec.env[0].value"),
         (
             {"env": [{"name": "A", "value": "a"}, {"name": "BACKUP_SCHEDULE", "value": "daily"}]},
@@ -57,7 +57,7 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
         ({"preparedDatabases": {"a": {"secretNamespace": "b"}}}, {}, "spec.preparedDatabases.a.secretNamespace"),
         ({"connectionPooler": {"schema": "a-b"}}, {}, "spec.connectionPooler.schema"),
         ({"connectionPooler": {"schema": "pg_mine"}}, {}, "spec.connectionPooler.schema"),
-        ({"usersWithSecretRotation": ["nobody"]}, {}, "spec.usersWithSecretRotation[0]"),
+        ({"usersWithSecretRotation": ["unknown"]}, {}, "spec.usersWithSecretRotation[0]"),
         ({"numberOfInstances": 1}, {"min_instances": 2}, "spec.numberOfInstances"),
         ({"numberOfInstances": 5}, {"max_instances": 2}, "spec.numberOfInstances"),
         ({"standby": {"standby_host": "a"}}, {}, "spec.numberOfInstances"),
@@ -159,7 +159,7 @@ def test_names_that_are_too_long_for_poolers(length: int, spec: dict[str, Any], 
 def test_a_misspelt_owner_is_named_with_the_role_that_was_meant() -> None:
     manifest = minimal(users={"shop": []}, databases={"shop": "shpo"})
     sentence = (
-        "spec.databases.shop: the owner is no role of this cluster (is shpo); "
+        "spec.databases.shop: the owner is not a role of this cluster (is shpo); "
         "did you mean shop? Otherwise add shpo to spec.users"
     )
     assert remarks(manifest, default_configuration()) == [("spec.databases.shop", sentence)]
@@ -169,5 +169,5 @@ def test_a_misspelt_owner_is_named_with_the_role_that_was_meant() -> None:
 
 def test_owners_from_elsewhere_are_not_doubted() -> None:
     config = parse_configmap({"infrastructure_roles_secret_name": "roles"})
-    assert remarks(minimal(databases={"foo": "somebody"}), config) == []
+    assert remarks(minimal(databases={"foo": "stranger"}), config) == []
     assert remarks(minimal(preparedDatabases={"a": {}}, databases={"foo": "a_owner"}), CONFIG) == []

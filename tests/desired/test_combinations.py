@@ -83,7 +83,7 @@ def test_every_mount_has_a_volume(ctx: Context) -> None:
 
 @given(combinations())
 def test_every_secret_that_a_pod_reads_is_made(ctx: Context) -> None:
-    """Of the roles of this cluster; a clone's source has its own."""
+    """Covers only the roles of this cluster; a clone's source has its own."""
     made = {wanted.name for wanted in role_secrets(ctx) if wanted.namespace == ctx.namespace}
     for child in desired_children(ctx):
         if child["kind"] in ("StatefulSet", "Deployment", "CronJob"):

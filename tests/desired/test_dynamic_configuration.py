@@ -96,7 +96,7 @@ def test_quorum_is_synchronous_with_every_patroni(version: str, before: Any, aft
     assert bootstrap_dcs(ctx)["synchronous_mode"] is True
 
 
-def test_synchronous_mode_that_the_manifest_does_not_mention_is_somebody_elses() -> None:
+def test_synchronous_mode_that_the_manifest_does_not_mention_is_left_alone() -> None:
     live = {**FRESH, "synchronous_mode": "quorum", "synchronous_mode_strict": True, "synchronous_node_count": 3}
     assert patch({}, live) == {}
     assert patch({"patroni": {"synchronous_mode": "quorum"}}, live) == {}

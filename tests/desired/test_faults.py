@@ -1,4 +1,4 @@
-"""What cannot be built is refused with the field and the cure; what is built differently is told."""
+"""Unusable manifests are refused with the field and the fix, and corrections are reported."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ SCOPE = {"SCOPE": "expanded", "a.b": "expanded"}
 
 
 def kubelet(text: str, variables: dict[str, str]) -> str:
-    """What a container sees, written from the Kubernetes documentation of dependent environment variables.
+    """Return the value a container sees, following the Kubernetes documentation of dependent environment variables.
 
     ``$(NAME)`` is replaced when NAME is known and left alone when it is not; ``$$`` is one dollar and starts nothing.
     """

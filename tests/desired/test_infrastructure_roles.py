@@ -66,10 +66,10 @@ def test_what_is_incomplete_is_named_and_holds_nothing_back() -> None:
     found = infrastructure_roles(config, sources)
     assert list(found.roles) == ["ok"]
     assert [str(complaint) for complaint in found.complaints] == [
-        "infrastructure role robot: has no password (key p) in Secret roles, so it is not made",
+        "infrastructure role robot: has no password (key p) in Secret roles, so it is not created",
         "infrastructure role x: cannot be read from ConfigMap roles; "
         "write YAML with inrole, user_flags, db_parameters and admin_role",
-        "infrastructure role y: stands in ConfigMap roles and has no password; add the key y to Secret roles",
+        "infrastructure role y: is in ConfigMap roles and has no password; add the key y to Secret roles",
         "infrastructure roles: Secret missing does not exist; create it, or correct the name in the configuration",
     ]
     assert "topsecret" not in repr(found) + repr(sources)
@@ -81,10 +81,10 @@ def test_a_definition_that_gives_no_role_is_named() -> None:
     result = infrastructure_roles(config, {"roles": source(u="robot", p="x"), "old": source(user="a")})
     assert result.roles == {}
     assert [str(complaint) for complaint in result.complaints] == [
-        "configuration.kubernetes.infrastructure_roles_secrets[0]: gives no role: it names no Secret; add secretname",
-        "infrastructure roles: Secret roles gives none: the configuration names no userkey and no defaultuservalue, "
+        "configuration.kubernetes.infrastructure_roles_secrets[0]: defines no role: it names no Secret; add secretname",
+        "infrastructure roles: Secret roles defines none: the configuration names no userkey and no defaultuservalue, "
         "and no ConfigMap of the same name describes one",
-        "infrastructure roles: Secret old gives none: the Secret has no key user1, "
+        "infrastructure roles: Secret old defines none: the Secret has no key user1, "
         "and no ConfigMap of the same name describes one",
     ]
 

@@ -1,4 +1,4 @@
-"""What goes when a feature is switched off, and that nothing wanted is among it."""
+"""Disabling a feature deletes its objects and no desired ones."""
 
 from __future__ import annotations
 

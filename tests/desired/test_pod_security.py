@@ -117,7 +117,7 @@ def test_what_a_manifest_asks_for_is_kept_and_told(name: str) -> None:
     assert any(f"init container mine: {refused}" in message for message in told)
 
 
-def test_a_root_container_of_the_manifest_still_starts_where_nobody_enforces() -> None:
+def test_a_root_container_of_the_manifest_still_starts_without_enforcement() -> None:
     ctx = restricted(initContainers=[{"name": "chown", "image": "i:1", "securityContext": {"runAsUser": 0}}])
     [built] = pod_template(ctx)["spec"]["initContainers"]
     assert built["securityContext"] == {"runAsUser": 0, "runAsNonRoot": False}

@@ -1,4 +1,4 @@
-"""Every object that a database pod cannot start without is known beforehand."""
+"""Every object that a database pod cannot start without is known in advance."""
 
 from __future__ import annotations
 

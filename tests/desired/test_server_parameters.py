@@ -1,4 +1,4 @@
-"""What is said about parameters, compared with what Patroni makes of them."""
+"""Parameter validation agrees with Patroni."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_a_value_is_named_as_ignored_when_patroni_ignores_it(value: str) -> None
     [
         ("work_mem", "64M", 'a: is not an amount of memory or storage and is ignored (is "64M"); write 64MB'),
         ("work_mem", "1.5gib", 'a: is not an amount of memory or storage and is ignored (is "1.5gib"); write 1.5GB'),
-        ("shared_buffer", "1GB", "a: is no parameter of PostgreSQL and is ignored; did you mean shared_buffers?"),
+        ("shared_buffer", "1GB", "a: is not a PostgreSQL parameter and is ignored; did you mean shared_buffers?"),
         ("restore_command", "x", "a: has no effect: Patroni decides what a server recovers from; remove it"),
     ],
 )

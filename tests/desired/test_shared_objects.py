@@ -1,4 +1,4 @@
-"""What clusters share, and what others create and we only mark (spec objects 6 and 11)."""
+"""Objects shared between clusters, and objects created by other controllers (spec objects 6 and 11)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What each field and option changes: one golden file per variation, and every manifest legal everywhere.
+"""Effect of each field and option: one golden file per variation, and every manifest legal everywhere.
 
 A golden file holds only the difference to the same cluster without the variation, with ``(gone)`` for what vanished, so
 that it can be read and judged against the specification.

@@ -297,7 +297,7 @@ VOLUMES = {
                 "name": "claim",
                 "mountPath": "/claim",
                 "subPath": "x",
-                "targetContainers": ["exporter", "nobody"],
+                "targetContainers": ["exporter", "unknown"],
                 "volumeSource": {"PersistentVolumeClaim": {"claimName": "pvc", "unknown": 1}},
             },
             {
@@ -395,7 +395,7 @@ METADATA = {
     "podAnnotations": Variation(
         {"podAnnotations": {"b": "mine"}, **_ANNOTATED},
         {
-            "custom_pod_annotations": {"a": "1", "b": "2", "owned-by": "nobody"},
+            "custom_pod_annotations": {"a": "1", "b": "2", "owned-by": "unknown"},
             "inherited_annotations": ["owned-by"],
             "kube_iam_role": "iam",
         },

@@ -249,7 +249,7 @@ def test_what_has_no_room_is_refused_before_it_begins() -> None:
         )
         at = ("--at", (moment + timedelta(seconds=1)).isoformat())
         refused = pgherd(place, "restore", cluster.name, "--in-place", "--yes", *at).stderr
-        assert re.search(r"\d+ MiB are free on the volume, and \d+ are needed beside the present data", refused), (
+        assert re.search(r"\d+ MiB are free on the volume, but \d+ are needed next to the current data", refused), (
             refused
         )
         done(place, "look", cluster.name, *at)

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parent
 PASSWORD = "<64 random alphanumerics>"
 
 BEYOND = {"a": (), "b": tuple(f"PodDisruptionBudget/acid-shop-{name}" for name in ("pooler", "pooler-repl")), "c": ()}
-"""What the reference does not make: by example, ``Kind/name``."""
+"""Objects that the Zalando operator does not create, by example, ``Kind/name``."""
 
 _INPUTS = ("input.yaml", "configuration.yaml", "environment.yaml")
 

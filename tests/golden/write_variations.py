@@ -1,4 +1,4 @@
-"""Write the golden files of the variations anew: ``python tests/golden/write_variations.py``, then read the diff."""
+"""Regenerate the variations' golden files: ``python tests/golden/write_variations.py``, then read the diff."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status
 from plan.worlds import FORMER, LEADER, NOW, REPLICA, One, effects, make_cluster
 
-FIRST = "other clusters take over first what changed in the operator; pgherd now acid-d does not wait"
+FIRST = "other clusters roll out the operator change first; pgherd now acid-d skips the wait"
 MORE = (("max_connections", "100", "200"),)
 
 
@@ -46,7 +46,7 @@ def test_one_that_does_not_get_well_stops_the_others_and_is_named() -> None:
     resources = [cluster("acid-a", degraded_for=timedelta(minutes=6)), cluster("acid-b", turn=False)]
     known = turns(resources, NOW)
     why = known.before(Key("n", "acid-d"), 3)
-    assert why.startswith("n/acid-a took over what changed in the operator, and does not get well. Cure: mend it")
+    assert why.startswith("n/acid-a: unhealthy since the operator change; rollout stopped. To fix: repair")
     assert why.endswith(f"kubectl annotate postgresql -n n acid-a {TURN}-")
     assert known.before(Key("n", "acid-a"), 3) == "", "a corrected configuration reaches it first"
     patient = turns([cluster("acid-a", degraded_for=timedelta(minutes=4))], NOW)

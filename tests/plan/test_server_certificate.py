@@ -38,7 +38,7 @@ def test_it_is_made_once_forevery_name_of_the_services() -> None:
 def test_it_is_recreated_long_before_it_expires_and_for_other_names() -> None:
     due = "2026-03-02T11:59:59Z"
     assert steps(**{HOSTS: FOR, RENEW_AFTER: due}) == [
-        f"issue a certificate for acid-demo in Secret/acid-demo-certificate (it is renewed since {due})"
+        f"issue a certificate for acid-demo in Secret/acid-demo-certificate (renewal has been due since {due})"
     ]
     pooled = {"enableConnectionPooler": True}
     assert steps(pooled, **{HOSTS: FOR, RENEW_AFTER: "2026-04-02T12:00:00Z"}) == [
@@ -51,7 +51,7 @@ def test_a_foreign_secret_is_left_alone() -> None:
         "issue a certificate in Secret/acid-demo-certificate is held back: pgherd did not create that Secret. "
         "To fix: name it in spec.tls.secretName, or delete it"
     ]
-    assert steps(**{HOSTS: FOR, RENEW_AFTER: "soon"})[0].endswith("(nothing says when it has to be renewed)")
+    assert steps(**{HOSTS: FOR, RENEW_AFTER: "soon"})[0].endswith("(it has no renewal date)")
 
 
 @pytest.mark.parametrize(

@@ -43,15 +43,15 @@ spec:
             properties:
               enable_crd_registration:
                 type: boolean
-                description: 'Create the CRDs at start, or overwrite the spec of existing ones; their metadata is left alone.
-                  False: somebody else maintains them.'
+                description: Create the CRDs at startup, or overwrite the spec of existing ones and keep their metadata. Set
+                  to false if the CRDs are managed separately.
                 default: true
               crd_categories:
                 type: array
                 items:
                   type: string
                 description: Categories of the CRDs that the operator registers (`kubectl get all`). An empty list means `all`;
-                  only a ConfigMap can say none.
+                  only a ConfigMap can specify none.
               enable_lazy_spilo_upgrade:
                 type: boolean
                 description: An image change rewrites only the StatefulSet; running pods keep the old image until something
@@ -80,7 +80,7 @@ spec:
                 type: boolean
                 description: 'Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label;
                   false in Endpoints, with a master service without selector. Scale clusters to one pod before a change: clusters
-                  of several are left as they are, because their members would lose each other.'
+                  with several pods are left as they are, because their members would lose contact with each other.'
                 default: true
               docker_image:
                 type: string
@@ -90,20 +90,19 @@ spec:
                 type: integer
                 format: int32
                 minimum: 1
-                description: Number of clusters that are worked on at the same time.
+                description: Number of clusters that are reconciled concurrently.
                 default: 8
               resync_period:
                 type: string
-                description: Interval between full looks at all clusters.
+                description: Interval between full reconciliations of all clusters.
                 default: 30m
               repair_period:
                 type: string
-                description: Interval between further looks at clusters whose last operation failed.
+                description: Interval between retries for clusters whose last operation failed.
                 default: 5m
               enable_maintenance_windows:
                 type: boolean
-                description: 'Master switch. False: windows from manifest and configuration are ignored, every moment counts
-                  as allowed.'
+                description: If false, all maintenance windows are ignored and maintenance may run at any time.
                 default: true
               maintenance_windows:
                 type: array
@@ -111,9 +110,8 @@ spec:
                   type: string
                   pattern: ^\ *((Mon|Tue|Wed|Thu|Fri|Sat|Sun):(2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))-((2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))\
                     *$
-                description: 'Maintenance windows of clusters that have none of their own, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`.
-                  What waits for them says `maintenance_window_operations`. Entries that cannot be read are skipped with a
-                  notice.'
+                description: 'Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. `maintenance_window_operations`
+                  lists the operations that wait for them. Invalid entries are skipped with a notice.'
               maintenance_window_operations:
                 type: array
                 items:
@@ -124,40 +122,38 @@ spec:
                   - rolling_update
                   - restart
                   - pooler_update
-                description: 'What waits for a maintenance window, where there are any: `upgrade` of the major version, `node_departure`
-                  (switchover away from a node that is drained), `rolling_update` (pods made anew), `restart` (of PostgreSQL,
-                  for a parameter), `pooler_update` (pods of connection poolers). What is not in the list is done at once.
-                  The annotation `pgherd.io/maintenance-until` on a cluster lets everything go on until the time that it names.'
+                description: 'Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),
+                  `node_departure` (switchover away from a draining node), `rolling_update` (recreating pods), `restart` (of
+                  PostgreSQL, for a parameter), `pooler_update` (recreating pooler pods). Other operations run immediately.
+                  The annotation `pgherd.io/maintenance-until` on a cluster allows all operations until the given time.'
               max_updating_clusters:
                 type: integer
                 format: int32
                 minimum: 0
-                description: 'How many clusters at a time take over what no manifest asked for: a changed configuration, a
-                  new release of the operator. When one does not get well, the others wait until it is mended; a corrected
-                  configuration reaches it first. 0: no limit.'
+                description: 'Maximum number of clusters that roll out a new operator configuration or release at the same
+                  time. If one stays unhealthy, the others wait until it is fixed; it receives a corrected configuration first.
+                  0: no limit.'
                 default: 3
               enable_backup_proof:
                 type: boolean
-                description: Restore each new base backup into a volume of its own and examine it, at the times of `backup_proof_schedule`;
-                  manifest `enableBackupProof` wins. Only pgherd's own image has the program for it. For that while each cluster
-                  needs a volume more, as large as that of a member.
+                description: Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof`
+                  wins. Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
               backup_proof_schedule:
                 type: string
                 pattern: ^(\d+|\*)(/\d+)?(\s+(\d+|\*)(/\d+)?){4}$
-                description: Cron schedule, in UTC, at which the newest base backup is restored to prove it. Where it was
-                  proved already, nothing is done.
+                description: Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified
+                  is skipped.
                 default: 0 5 * * *
               enable_server_certificates:
                 type: boolean
-                description: Make a certificate for each cluster without a section `tls`, signed by an authority of the cluster's
-                  own, and renew it without a restart; manifest `enableServerCertificate` wins. Clients verify the database
-                  with `ca.crt` of the Secret `CLUSTER-certificate`, as operator and poolers do. Without it pods sign their
-                  certificates themselves, which encrypts and proves nothing. Switched on, it makes the pods of existing clusters
-                  anew.
+                description: Issue a certificate for each cluster without `tls`, signed by a per-cluster CA, and renew it
+                  without a restart; manifest `enableServerCertificate` wins. Clients, poolers and the operator verify the
+                  server with `ca.crt` in the Secret `CLUSTER-certificate`. If false, pods use self-signed certificates, which
+                  encrypt but do not authenticate. Enabling this option recreates the pods of existing clusters.
               set_memory_request_to_limit:
                 type: boolean
                 description: Raise the memory request of every container that we build to its memory limit; `max_memory_request`
-                  still counts afterwards.
+                  still applies afterwards.
               enable_shm_volume:
                 type: boolean
                 description: Mount a memory-backed `/dev/shm` in the database container. A manifest can only switch it on.
@@ -172,21 +168,21 @@ spec:
                 items:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                description: Complete Kubernetes containers for every database pod, with name and image. On equal names the
+                description: Complete Kubernetes containers forevery database pod, with name and image. On equal names the
                   manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap;
-                  `enable_sidecars` does not concern it.
+                  `enable_sidecars` does not affect it.
               min_instances:
                 type: integer
                 format: int32
                 minimum: -1
-                description: Least number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
-                  `max_instances`.
+                description: Minimum number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins
+                  over `max_instances`.
                 default: -1
               max_instances:
                 type: integer
                 format: int32
                 minimum: -1
-                description: Largest number of members; -1 for none. 0 is a real limit and scales everything to nothing.
+                description: Maximum number of members; -1 for none. 0 is a real limit and scales every cluster to zero.
                 default: -1
               ignore_instance_limits_annotation_key:
                 type: string
@@ -232,7 +228,7 @@ spec:
                     description: Days after which roles left over from rotation are dropped; checked only when a rotation
                       happens or rotation is switched off for a user. Raised to twice the interval (with a warning) if smaller.
                     default: 120
-                description: Roles of the database system, and how their passwords rotate.
+                description: System roles and password rotation.
               major_version_upgrade:
                 type: object
                 properties:
@@ -244,8 +240,8 @@ spec:
                     - full
                     description: '`off`: operator never runs the upgrade script except for teams on the allow list; `manual`:
                       a higher version in the manifest triggers it; `full`: in addition clusters below `minimal_major_version`
-                      are taken to `target_major_version` without touching the manifest. ConfigMap values are not checked;
-                      an unknown word behaves like `manual`.'
+                      are upgraded to `target_major_version` without touching the manifest. ConfigMap values are not checked;
+                      an unknown value behaves like `manual`.'
                     default: manual
                   major_version_upgrade_team_allow_list:
                     type: array
@@ -261,7 +257,7 @@ spec:
                     type: string
                     description: Version used for clusters below the minimum in mode `full`.
                     default: '18'
-                description: When clusters are taken to a newer major version.
+                description: Policy for major version upgrades.
               kubernetes:
                 type: object
                 properties:
@@ -426,7 +422,7 @@ spec:
                       (101:103 where no ids are set), no privilege escalation, no capabilities, seccomp RuntimeDefault, and
                       for the database a read-only root file system with volumes at `/run` and `/tmp`, which needs pgherd''s
                       own image. Wins over `spilo_privileged`, `spilo_allow_privilege_escalation` and `additional_pod_capabilities`.
-                      Does not count for clusters that were taken over from another operator; manifest `podSecurityRestricted`
+                      Does not apply to clusters that were taken over from another operator; manifest `podSecurityRestricted`
                       wins.'
                   watched_namespace:
                     type: string
@@ -449,19 +445,19 @@ spec:
                   enable_network_policies:
                     type: boolean
                     description: Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's
-                      API, and `network_policy_clients` the database. `false` removes them again; while it is not set nobody
-                      looks at them.
+                      API, and `network_policy_clients` the database. `false` deletes the policies. If unset, existing policies
+                      are left alone.
                   network_policy_clients:
                     type: array
                     items:
                       type: string
                     description: 'Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers.
-                      Empty: everybody may.'
+                      Empty: no restriction.'
                   network_policy_operators:
                     type: array
                     items:
                       type: string
-                    description: 'Namespaces and address ranges that may reach all ports, beside the operator''s namespace:
+                    description: 'Namespaces and address ranges that may reach all ports, in addition to the operator''s namespace:
                       monitoring, or an operator outside of Kubernetes.'
                   storage_resize_mode:
                     type: string
@@ -472,7 +468,7 @@ spec:
                     - 'off'
                     description: 'How a larger `volume.size` is applied. `pvc`: patch the PVC; `ebs`: resize the EBS volume
                       and the file system directly; `mixed`: adjust size, type, iops and throughput through the AWS API, then
-                      patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown words behave like `pvc`.'
+                      patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown values behave like `pvc`.'
                     default: pvc
                   enable_init_containers:
                     type: boolean
@@ -495,7 +491,7 @@ spec:
                     default: '{username}.{cluster}.credentials.{tprkind}.{tprgroup}'
                   cluster_domain:
                     type: string
-                    description: DNS domain of the Kubernetes cluster, for names in certificates that pgherd makes. The operator
+                    description: DNS domain of the Kubernetes cluster, for names in certificates that pgherd issues. The operator
                       itself connects to the address of the leader's pod.
                     default: cluster.local
                   oauth_token_secret_name:
@@ -537,8 +533,8 @@ spec:
                         template:
                           type: boolean
                           description: 'Treat the keys as numbered prefixes: `user1`, `password1`, `inrole1`, `user2` …'
-                    description: 'Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret,
-                      as `key:value` pairs with commas between.'
+                    description: 'Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
+                      `key:value` pairs with commas between.'
                   pod_role_label:
                     type: string
                     description: Label that Patroni keeps on pods with the role (`master`/`replica`); also set on services,
@@ -548,8 +544,8 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
-                    description: Labels put on all objects of a cluster and used in all selectors. They do not change under
-                      a cluster of several pods.
+                    description: Labels put on all objects of a cluster and used in all selectors. A change is not applied
+                      to a cluster with several pods.
                     default:
                       application: spilo
                   inherited_labels:
@@ -581,10 +577,10 @@ spec:
                   delete_annotation_date_key:
                     type: string
                     description: Name of an annotation that must hold today's date (`YYYY-MM-DD`, operator local time) at
-                      the moment of deletion, else child objects are kept. Empty = check off.
+                      the time of deletion, else child objects are kept. Empty = check off.
                   delete_annotation_name_key:
                     type: string
-                    description: Name of an annotation that must hold the cluster name at the moment of deletion, else child
+                    description: Name of an annotation that must hold the cluster name at the time of deletion, else child
                       objects are kept. Empty = check off.
                   node_readiness_label:
                     type: object
@@ -598,7 +594,7 @@ spec:
                     - AND
                     - OR
                     description: 'How node readiness labels join the required terms of a manifest: `OR` adds one more term,
-                      `AND` adds to every term. Empty: the manifest alone counts.'
+                      `AND` adds to every term. Empty: only the manifest''s terms apply.'
                   custom_pod_annotations:
                     type: object
                     additionalProperties:
@@ -641,7 +637,7 @@ spec:
                     enum:
                     - ordered_ready
                     - parallel
-                    description: Whether a StatefulSet starts its pods one after another or all at once.
+                    description: '`ordered_ready` starts the pods of a cluster one at a time, `parallel` all at once.'
                     default: ordered_ready
                   persistent_volume_claim_retention_policy:
                     type: object
@@ -667,8 +663,8 @@ spec:
                       of prepared databases.'
                   enable_finalizers:
                     type: boolean
-                    description: Hold the deletion of a `postgresql` object back with the finalizer `postgres-operator.acid.zalan.do`
-                      until its child objects are gone. False takes the finalizer away again.
+                    description: Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do`
+                      until its child objects are deleted. False removes the finalizer.
                 description: How clusters are laid out on Kubernetes.
               postgres_pod_resources:
                 type: object
@@ -694,12 +690,12 @@ spec:
                   min_cpu_limit:
                     type: string
                     pattern: ^(|\d+m|\d+(\.\d{1,3})?)$
-                    description: 'Least CPU limit of the database container: smaller and missing limits are raised, with the
-                      event `ResourceLimits`. Empty for none.'
+                    description: 'Minimum CPU limit of the database container: smaller and missing limits are raised, with
+                      the event `ResourceLimits`. Empty for none.'
                   min_memory_limit:
                     type: string
                     pattern: ^(|\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: 'Least memory limit of the database container: smaller and missing limits are raised, with
+                    description: 'Minimum memory limit of the database container: smaller and missing limits are raised, with
                       the event `ResourceLimits`. Empty for none.'
                   max_cpu_request:
                     type: string
@@ -711,7 +707,7 @@ spec:
                     pattern: ^(|\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
                     description: Upper bound for the memory request of the Postgres container, applied last. Empty or unparsable
                       = off.
-                description: Default, least and largest resources of database containers.
+                description: Default, minimum and maximum resources of database containers.
               timeouts:
                 type: object
                 properties:
@@ -733,11 +729,11 @@ spec:
                     default: 10m
                   ready_wait_interval:
                     type: string
-                    description: No effect; the environment variable `CRD_READY_WAIT_INTERVAL` counts.
+                    description: No effect; use the environment variable `CRD_READY_WAIT_INTERVAL`.
                     default: 4s
                   ready_wait_timeout:
                     type: string
-                    description: No effect; the environment variable `CRD_READY_WAIT_TIMEOUT` counts.
+                    description: No effect; use the environment variable `CRD_READY_WAIT_TIMEOUT`.
                     default: 30s
                   patroni_api_check_interval:
                     type: string
@@ -747,7 +743,7 @@ spec:
                     type: string
                     description: Total time for such retries.
                     default: 5s
-                description: How long the operator waits, and how often it looks.
+                description: Timeouts and polling intervals.
               load_balancer:
                 type: object
                 properties:
@@ -768,17 +764,19 @@ spec:
                     description: Type LoadBalancer for the replica pooler service unless the manifest says otherwise.
                   enable_master_node_port:
                     type: boolean
-                    description: Type NodePort for the master service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the master service unless the manifest says otherwise; overrides LoadBalancer.
                       The port is chosen by Kubernetes.
                   enable_master_pooler_node_port:
                     type: boolean
-                    description: Type NodePort for the master pooler service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the master pooler service unless the manifest says otherwise; overrides
+                      LoadBalancer.
                   enable_replica_node_port:
                     type: boolean
-                    description: Type NodePort for the replica service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the replica service unless the manifest says otherwise; overrides LoadBalancer.
                   enable_replica_pooler_node_port:
                     type: boolean
-                    description: Type NodePort for the replica pooler service unless the manifest says otherwise; beats LoadBalancer.
+                    description: Type NodePort for the replica pooler service unless the manifest says otherwise; overrides
+                      LoadBalancer.
                   custom_service_annotations:
                     type: object
                     additionalProperties:
@@ -861,15 +859,15 @@ spec:
                     default: 30 00 * * *
                   logical_backup_docker_image:
                     type: string
-                    description: Image of the backup job. `pgherd/postgres` makes dumps, too.
+                    description: Image of the backup job. `pgherd/postgres` also works.
                     default: ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1
                   logical_backup_format:
                     type: string
                     enum:
                     - sql
                     - databases
-                    description: '`sql`: one file by `pg_dumpall`. `databases`: one file for each database, several made at
-                      once, in the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with pgherd''s
+                    description: '`sql`: one file by `pg_dumpall`. `databases`: one file for each database, dumped in parallel,
+                      in the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with pgherd''s
                       own image).'
                     default: sql
                   logical_backup_provider:
@@ -913,7 +911,7 @@ spec:
                   logical_backup_s3_retention_time:
                     type: string
                     description: '`LOGICAL_BACKUP_S3_RETENTION_TIME`, e.g. `3 days`; manifest `logicalBackupRetention` wins.
-                      Empty = keep all. The reference''s image heeds it with the provider `s3` only.'
+                      Empty = keep all. The Zalando operator''s image applies it with the provider `s3` only.'
                   logical_backup_google_application_credentials:
                     type: string
                     description: '`LOGICAL_BACKUP_GOOGLE_APPLICATION_CREDENTIALS` when not empty (provider `gcs`).'
@@ -974,7 +972,7 @@ spec:
                     description: 'False: the operator never connects to Postgres (no roles, databases, extensions). Command
                       line `-nodatabaseaccess` forces false.'
                     default: true
-                description: Switches for looking into the operator.
+                description: Debugging options.
               teams_api:
                 type: object
                 properties:
@@ -1031,14 +1029,14 @@ spec:
                   enable_postgres_team_crd:
                     type: boolean
                     description: Watch `PostgresTeam` objects and honour additional teams and members. The PostgresTeam CRD
-                      must be installed beforehand; the operator does not register it.
+                      must be installed first; the operator does not register it.
                     default: true
                   enable_postgres_team_crd_superusers:
                     type: boolean
                     description: Honour `additionalSuperuserTeams` as well.
                   enable_team_member_deprecation:
                     type: boolean
-                    description: Rename roles of former team members by appending `role_deletion_suffix` and revoke LOGIN;
+                    description: Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN;
                       undo this when the member returns.
                   role_deletion_suffix:
                     type: string
@@ -1163,7 +1161,7 @@ spec:
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -1172,28 +1170,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type

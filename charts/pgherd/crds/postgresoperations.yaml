@@ -61,36 +61,35 @@ spec:
                 - Demote
                 - Move
                 - Restore
-                description: 'What is done: `Switchover` hands the leadership to a replica, `Failover` gives it to a member
-                  while nobody leads, `Restart` and `Reload` are about PostgreSQL in one member or all, `Rebuild` copies a
-                  replica anew, `Pause` and `Resume` switch Patroni''s automatic off and on, `Upgrade` is created by the operator
-                  for a higher `spec.postgresql.version`, `Restore` gives the cluster the data of an earlier moment, `Revert`
-                  returns to the data that a member kept from before either, `Confirm` removes them, `Rotate` gives one role
-                  or all that rotate new passwords now, `Backup` makes a full base backup, `Promote` and `Demote` change whether
-                  a cluster takes writes or follows `spec.standby`, although its source objects or does not answer, `Move`
-                  gives each member a new volume of the class and size that the manifest names.'
+                description: Action to perform. `Switchover` makes a replica the primary. `Failover` promotes a member when
+                  there is no leader. `Restart` and `Reload` apply to PostgreSQL on one member or all. `Rebuild` reinitializes
+                  a replica. `Pause` and `Resume` turn Patroni's maintenance mode on and off. `Upgrade` is created by the
+                  operator when `spec.postgresql.version` is raised. `Restore` performs point-in-time recovery in place. `Revert`
+                  returns to the data kept from before an upgrade or restore, and `Confirm` deletes that data. `Rotate` changes
+                  the password of one role, or of all roles with rotation. `Backup` takes a full base backup. `Promote` and
+                  `Demote` force a cluster to accept writes or to follow `spec.standby`, even if the check of its source fails
+                  or the source is unreachable. `Move` gives each member a new volume with the class and size in the manifest.
               arguments:
                 type: object
                 additionalProperties:
                   type: string
-                description: '`to`: the member that shall lead (`Switchover`, `Failover`). `member`: the member that is meant
-                  (`Rebuild`; with `Restart` and `Reload` all are when it is absent). `role`: the role that gets a new password
-                  (`Rotate`). With `Upgrade`: `to` is the version, `strategy` = `logical` has it follow the living one before
-                  it takes over, `check` = `true` only looks for what would be in the way, `wayBack` = `false` has no replica
-                  keep the former data. With `Restore`: `at` is the moment, such as `2026-12-31T14:05:00Z`, and `check` the
-                  same.'
+                description: '`to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart`
+                  and `Reload` default to all). `role`: the role that gets a new password (`Rotate`). For `Upgrade`: `to`
+                  is the version, `strategy` = `logical` replicates to the new version before switching, `check` = `true`
+                  only runs the checks, and `wayBack` = `false` keeps no previous data for a rollback. For `Restore`: `at`
+                  is the point in time, such as `2026-12-31T14:05:00Z`, and `check` works as for `Upgrade`.'
               approved:
                 type: boolean
-                description: '`false` holds the operation back until somebody sets `true`. Absent: nobody has to approve.'
+                description: If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.
               startingDeadlineSeconds:
                 type: integer
                 format: int32
-                description: 'Seconds after its creation within which the operation has to begin; later it fails. Absent:
-                  it waits for ever.'
+                description: The operation fails unless it starts within this many seconds of its creation. If absent, it
+                  waits forever.
             required:
             - cluster
             - action
-            description: What shall be done with one PostgreSQL cluster, once.
+            description: A one-time operation on a PostgreSQL cluster.
           status:
             type: object
             description: Written by the operator only.
@@ -100,18 +99,18 @@ spec:
                 description: Pending, Running, Succeeded or Failed.
               message:
                 type: string
-                description: How far it is, or what came of it.
+                description: Progress or result.
               startTime:
                 type: string
                 format: date-time
-                description: When it began.
-              completionTime:
+                description: Time at which the operation started.
+              Time at which the operation finished.:
                 type: string
                 format: date-time
                 description: When it ended.
               steps:
                 type: array
-                description: In the order in which they began.
+                description: Steps in the order in which they started.
                 items:
                   type: object
                   required:
@@ -119,24 +118,24 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: What is done.
+                      description: Name of the step.
                     state:
                       type: string
                       description: Running, Succeeded or Failed.
                     message:
                       type: string
-                      description: What came of it, where there is more to say.
+                      description: Details of the result, if any.
                     startTime:
                       type: string
                       format: date-time
-                      description: When it began.
+                      description: Time at which the step started.
                     completionTime:
                       type: string
                       format: date-time
-                      description: When it was over.
+                      description: Time at which the step finished.
                     before:
                       type: object
-                      description: What was there before; the step is over when that has changed.
+                      description: State before the step. The step is complete once this state has changed.
                       additionalProperties:
                         type: string
     additionalPrinterColumns:

@@ -68,10 +68,10 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
-                    description: Server parameters; every value is a string. A name that PostgreSQL does not have, and a value
-                      that it cannot read, are ignored with a warning. Most go to Patroni and are reloaded, or restarted where
-                      PostgreSQL needs it; a few are written into the pods, which then roll (shared_buffers, shared_preload_libraries,
-                      archive_command, ssl*, log*). `password_encryption` also chooses the hash of role passwords (default
+                    description: Server parameters; every value is a string. Unknown names and invalid values are ignored
+                      with a warning. Most parameters are applied through Patroni with a reload, or a restart if PostgreSQL
+                      requires one. A few are part of the pod template and cause a rolling update (shared_buffers, shared_preload_libraries,
+                      archive_command, ssl*, log*). `password_encryption` also selects the hash of role passwords (default
                       scram-sha-256).
                 required:
                 - version
@@ -87,14 +87,13 @@ spec:
                   size:
                     type: string
                     pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: Requested size. Volumes grow by themselves; for a smaller value `pgherd move` copies the
-                      data to new ones. A request that the volumes have not grown to, for example because of a quota, can
-                      be lowered.
+                    description: Requested size. A larger value expands the volumes. For a smaller value, `pgherd move` copies
+                      the data to new volumes. A request that was not fulfilled, for example because of a quota, can be lowered.
                   maxSize:
                     type: string
                     pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
-                    description: The volumes of all members grow by themselves up to this size, a quarter at a time, as soon
-                      as 80 % of one are used. Without it they keep their size until somebody changes it.
+                    description: Limit for automatic growth. When one volume is 80 % full, the volumes of all members grow
+                      by a quarter, up to this size. If absent, volumes do not grow automatically.
                   iops:
                     type: integer
                     format: int32
@@ -137,7 +136,7 @@ spec:
                     description: Label selector for PVs, copied to the PVC template.
                   storageClass:
                     type: string
-                    description: Storage class of the volume claims. `pgherd move` brings claims that exist to it.
+                    description: Storage class of the volume claims. `pgherd move` migrates existing volumes to it.
                   subPath:
                     type: string
                     description: subPath of the data mount.
@@ -186,8 +185,8 @@ spec:
                   - mountPath
                   - name
                   - volumeSource
-                description: Further volumes of the database pods. One that is mounted where another already is, or on `/home/postgres/pgdata`,
-                  is left out with a warning.
+                description: Additional volumes of the database pods. A volume is skipped with a warning if its mount path
+                  is already in use or is `/home/postgres/pgdata`.
               allowedSourceRanges:
                 type: array
                 items:
@@ -214,15 +213,15 @@ spec:
                     description: '`CLONE_AWS_S3_FORCE_PATH_STYLE` as `1` or `0`.'
                   s3_secret_access_key:
                     type: string
-                    description: '`CLONE_AWS_SECRET_ACCESS_KEY`. Stands in clear text in the manifest; prefer `pod_environment_secret`.'
+                    description: '`CLONE_AWS_SECRET_ACCESS_KEY`. Stored in clear text in the manifest; prefer `pod_environment_secret`.'
                   s3_wal_path:
                     type: string
                     description: 'Full WAL path: `CLONE_WALE_S3_PREFIX`.'
                   timestamp:
                     type: string
                     pattern: ^([0-9]+)-(0[1-9]|1[012])-(0[1-9]|[12][0-9]|3[01])[Tt]([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)(\.[0-9]+)?(([+-]([01][0-9]|2[0-3]):[0-5][0-9]))$
-                    description: 'Restore from the archive up to this moment (exclusive), with a numeric UTC offset, e.g.
-                      `2026-05-04T10:00:00+00:00`. Absent: copy the running source.'
+                    description: 'Restore from the archive up to this point in time (exclusive), with a numeric UTC offset,
+                      e.g. `2026-05-04T10:00:00+00:00`. Absent: copy the running source.'
                   uid:
                     type: string
                     format: uuid
@@ -286,7 +285,7 @@ spec:
                     description: Schema that receives the lookup function.
                   sidecar:
                     type: boolean
-                    description: PgBouncer runs beside PostgreSQL in each database pod, instead of in pods of its own.
+                    description: Run PgBouncer as a sidecar in each database pod instead of in separate pods.
                   user:
                     type: string
                     description: Database role of the pooler. The superuser, protected and system names are replaced by the
@@ -304,12 +303,11 @@ spec:
                 description: Spilo image for this cluster.
               enableBackupProof:
                 type: boolean
-                description: Restore each new base backup into a volume of its own and examine it. The status says what came
-                  of it.
+                description: Verify each new base backup by restoring it to a separate volume. The status reports the result.
               enableServerCertificate:
                 type: boolean
-                description: Make a certificate for this cluster, where there is no section `tls`, and renew it. Clients find
-                  the authority to trust in `ca.crt` of the Secret `CLUSTER-certificate`.
+                description: Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is
+                  `ca.crt` in the Secret `CLUSTER-certificate`.
               enableConnectionPooler:
                 type: boolean
                 description: 'True: run a pooler in front of the master service. False: none. Unset: one runs if `connectionPooler`
@@ -322,13 +320,13 @@ spec:
                 description: Make the master service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableMasterNodePort:
                 type: boolean
-                description: Make the master service a NodePort service; beats LoadBalancer.
+                description: Make the master service a NodePort service; overrides LoadBalancer.
               enableMasterPoolerLoadBalancer:
                 type: boolean
                 description: Make the master pooler service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableMasterPoolerNodePort:
                 type: boolean
-                description: Make the master pooler service a NodePort service; beats LoadBalancer.
+                description: Make the master pooler service a NodePort service; overrides LoadBalancer.
               enableReplicaConnectionPooler:
                 type: boolean
                 description: Run a pooler in front of the replica service.
@@ -337,14 +335,14 @@ spec:
                 description: Make the replica service a LoadBalancer. Ignored when the matching NodePort switch is on.
               enableReplicaNodePort:
                 type: boolean
-                description: Make the replica service a NodePort service; beats LoadBalancer.
+                description: Make the replica service a NodePort service; overrides LoadBalancer.
               enableReplicaPoolerLoadBalancer:
                 type: boolean
                 description: Make the replica pooler service a LoadBalancer. Ignored when the matching NodePort switch is
                   on.
               enableReplicaPoolerNodePort:
                 type: boolean
-                description: Make the replica pooler service a NodePort service; beats LoadBalancer.
+                description: Make the replica pooler service a NodePort service; overrides LoadBalancer.
               enableShmVolume:
                 type: boolean
                 description: 'Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a
@@ -497,9 +495,9 @@ spec:
                 description: envFrom of the Postgres container, passed through.
               fastFailover:
                 type: boolean
-                description: 'With asynchronous replication: a replica takes over as soon as the primary''s pod is known to
-                  have ended, and what it did not have yet is lost. Without this the pod has until `ttl` to come back with
-                  every row. Synchronous clusters lose nothing and always do it.'
+                description: With asynchronous replication, promote a replica as soon as the primary's pod is known to have
+                  stopped. Transactions that the replica has not received are lost. By default the pod has `ttl` seconds to
+                  return with all its data. Synchronous clusters lose nothing and always fail over immediately.
               grants:
                 type: array
                 items:
@@ -507,7 +505,7 @@ spec:
                   properties:
                     role:
                       type: string
-                      description: 'Who gets them: a role of this cluster, with or without a login.'
+                      description: 'Role that receives the privileges: any role of this cluster, with or without LOGIN.'
                     database:
                       type: string
                       description: 'The database. Without `schema` the privileges are on the database itself: CONNECT, CREATE,
@@ -528,7 +526,7 @@ spec:
                         - CREATE
                         - CONNECT
                         - TEMPORARY
-                      description: What the role may do.
+                      description: Privileges to grant.
                     schema:
                       type: string
                       description: 'The schema. Without `tables` the privileges are on the schema itself: CREATE, USAGE.'
@@ -536,19 +534,18 @@ spec:
                       type: array
                       items:
                         type: string
-                      description: Tables and views of the schema. `*` means all, also those that are made later. The role
-                        may then use the schema, and with INSERT or UPDATE on all tables their sequences.
+                      description: Tables and views of the schema. `*` means all, including those created later. The role
+                        also gets USAGE on the schema. INSERT or UPDATE on all tables includes the use of their sequences.
                   required:
                   - role
                   - database
                   - privileges
-                description: Who may do what in which database. What is missing is given again; what is taken off the list
-                  is taken back.
+                description: Privileges of roles. Missing privileges are granted again. Privileges removed from the list are
+                  revoked.
               hibernated:
                 type: boolean
-                description: 'True: the cluster sleeps. It has no pods, no poolers and no dumps; volumes, Secrets and the
-                  archive stay, and nothing else in this manifest has to be changed for it. Without it, or with false, everything
-                  comes back as it was.'
+                description: Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no
+                  other field has to change. Remove the field or set it to false to start the cluster again.
               initContainers:
                 type: array
                 items:
@@ -1580,11 +1577,11 @@ spec:
               masterNodePort:
                 type: integer
                 format: int32
-                description: Node port of the master service. Counts only when the manifest itself sets `enableMasterNodePort`.
+                description: Node port of the master service. Applies only when the manifest itself sets `enableMasterNodePort`.
               masterPoolerNodePort:
                 type: integer
                 format: int32
-                description: Node port of the master pooler service. Counts only when the manifest itself sets `enableMasterPoolerNodePort`.
+                description: Node port of the master pooler service. Applies only when the manifest itself sets `enableMasterPoolerNodePort`.
               masterServiceAnnotations:
                 type: object
                 additionalProperties:
@@ -1731,7 +1728,7 @@ spec:
                   maximum_lag_on_failover:
                     type: integer
                     format: int64
-                    description: Most bytes that a candidate for failover may lag behind. 0 counts as absent.
+                    description: Maximum replica lag of a failover candidate, in bytes. 0 counts as absent.
                   pg_hba:
                     type: array
                     items:
@@ -1769,8 +1766,8 @@ spec:
                   ttl:
                     type: integer
                     format: int32
-                    description: Seconds that the leader lock lives without being renewed, at least `loop_wait` + 2 * `retry_timeout`.
-                      0 counts as absent.
+                    description: Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts
+                      as absent.
                 description: Patroni settings; snake_case because they map one to one to Patroni.
               podAnnotations:
                 type: object
@@ -1782,8 +1779,8 @@ spec:
                 description: Priority class of database pods.
               podSecurityRestricted:
                 type: boolean
-                description: Whether the pods of this cluster pass the restricted Pod Security Standard, see the option. In
-                  a cluster that was taken over from another operator only this field counts.
+                description: Make the pods comply with the restricted Pod Security Standard; see the option `pod_security_restricted`.
+                  A cluster taken over from another operator ignores the option and uses only this field.
               preparedDatabases:
                 type: object
                 additionalProperties:
@@ -1814,7 +1811,7 @@ spec:
                       type: string
                       description: Namespace of the secrets of the default users. Ignored with a warning unless `enable_cross_namespace_secret`.
                 description: Databases with owner, reader and writer roles, schemas and extensions. Present but empty (`{}`)
-                  makes one database named like the cluster, with `-` replaced by `_`.
+                  creates one database named like the cluster, with `-` replaced by `_`.
               removal:
                 type: object
                 properties:
@@ -1824,30 +1821,31 @@ spec:
                     - keep
                     - disable
                     - drop
-                    description: '`keep` (default): nothing. `disable`: they cannot log in any more. `drop`: they are dropped,
-                      and what they own goes to the owner of its database. Roles that a person made are never touched.'
+                    description: '`keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role
+                      and reassigns its objects to the owner of each database. Roles created by hand are never changed.'
                   databases:
                     type: string
                     enum:
                     - keep
                     - disable
                     - drop
-                    description: '`keep` (default): nothing. `disable`: nobody can connect any more, the data stay. `drop`:
-                      those are dropped that `destroyDataOf` names, too. Databases that a person made are never touched.'
+                    description: '`keep` (default) leaves the database unchanged. `disable` refuses connections and keeps
+                      the data. `drop` drops the database if `destroyDataOf` also lists it. Databases created by hand are
+                      never changed.'
                   destroyDataOf:
                     type: array
                     items:
                       type: string
-                    description: Databases that may be dropped with all their data. Each has to be written here.
-                description: What happens to roles and databases that leave this manifest. By default nothing, as in the reference.
+                    description: Databases that may be dropped with all their data. Each has to be listed by name.
+                description: Policy for roles and databases that are removed from this manifest. By default they are kept.
               replicaNodePort:
                 type: integer
                 format: int32
-                description: Node port of the replica service. Counts only when the manifest itself sets `enableReplicaNodePort`.
+                description: Node port of the replica service. Applies only when the manifest itself sets `enableReplicaNodePort`.
               replicaPoolerNodePort:
                 type: integer
                 format: int32
-                description: Node port of the replica pooler service. Counts only when the manifest itself sets `enableReplicaPoolerNodePort`.
+                description: Node port of the replica pooler service. Applies only when the manifest itself sets `enableReplicaPoolerNodePort`.
               replicaServiceAnnotations:
                 type: object
                 additionalProperties:
@@ -1856,8 +1854,8 @@ spec:
               resources:
                 type: object
                 properties: *id017
-                description: Requests and limits of the database container. The operator configuration gives defaults, least
-                  limits and largest requests; a limit below its request is raised to it.
+                description: Requests and limits of the database container. The operator configuration sets defaults, minimum
+                  limits and maximum requests; a limit below its request is raised to it.
               schedulerName:
                 type: string
                 description: Scheduler of database pods.
@@ -2013,7 +2011,7 @@ spec:
                       type: object
                       properties: *id017
                       description: Requests and limits of the sidecar.
-                description: Further containers of the database pods. They get the data volume and the variables POD_NAME,
+                description: Additional containers of the database pods. They get the data volume and the variables POD_NAME,
                   POD_NAMESPACE, POSTGRES_USER and POSTGRES_PASSWORD, which they cannot override. Refused while `enable_sidecars`
                   is off.
               spiloFSGroup:
@@ -2122,7 +2120,7 @@ spec:
                   - database
                   - tables
                 description: 'Change data capture for the FabricEventStream operator (`zalando.org/v1`). Entries force `wal_level:
-                  logical` and make the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
+                  logical` and create the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
                   per applicationId. Skipped when its CRD is not installed.'
               tls:
                 type: object
@@ -2328,14 +2326,14 @@ spec:
             properties:
               PostgresClusterStatus:
                 type: string
-                description: 'The condensed state: Creating, Updating, Running, or what failed.'
+                description: 'Summary: Creating, Updating, Running, or the kind of failure.'
               observedGeneration:
                 type: integer
                 format: int64
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -2344,28 +2342,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type

@@ -47,14 +47,14 @@ spec:
                   type: array
                   items:
                     type: string
-                description: Team to further teams, whose members also get login roles in its clusters.
+                description: Maps a team to additional teams whose members also get login roles in its clusters.
               additionalSuperuserTeams:
                 type: object
                 additionalProperties:
                   type: array
                   items:
                     type: string
-                description: Team to further teams, whose members become superusers in its clusters; counts only with the
+                description: Maps a team to additional teams whose members become superusers in its clusters. Requires the
                   option `enable_postgres_team_crd_superusers`.
               additionalMembers:
                 type: object
@@ -62,8 +62,8 @@ spec:
                   type: array
                   items:
                     type: string
-                description: Team to further user names. The team need not be known to the Teams API, and no Teams API is
-                  needed.
+                description: Maps a team to additional user names. Works without a Teams API, and for teams that it does not
+                  know.
             description: Teams and members besides the Teams API's.
           status:
             type: object
@@ -75,7 +75,7 @@ spec:
                 description: The generation last handled.
               conditions:
                 type: array
-                description: What is known about the object, one entry per type.
+                description: Current conditions, one per type.
                 items:
                   type: object
                   required:
@@ -84,28 +84,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition is about, for example Ready.
+                      description: Type of the condition, for example Ready.
                     status:
                       type: string
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
-                      description: Whether it holds.
+                      description: Status of the condition.
                     reason:
                       type: string
-                      description: Why, as one CamelCase word.
+                      description: Machine-readable reason, in CamelCase.
                     message:
                       type: string
-                      description: Why, for a person, with the field and the cure.
+                      description: Human-readable details, with the field and the fix.
                     observedGeneration:
                       type: integer
                       format: int64
-                      description: The generation it speaks of.
+                      description: Generation that was observed.
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status changed last.
+                      description: Time of the last status change.
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type

@@ -3,11 +3,11 @@ kind: OperatorConfiguration
 metadata:
   name: acid-example
 configuration:
-  # Create the CRDs at start, or overwrite the spec of existing ones; their metadata is left alone.
-  # False: somebody else maintains them.
+  # Create the CRDs at startup, or overwrite the spec of existing ones and keep their metadata. Set to
+  # false if the CRDs are managed separately.
   enable_crd_registration: true
   # Categories of the CRDs that the operator registers (`kubectl get all`). An empty list means `all`;
-  # only a ConfigMap can say none.
+  # only a ConfigMap can specify none.
   crd_categories: ["all"]
   # An image change rewrites only the StatefulSet; running pods keep the old image until something
   # else recreates them. Switching it off makes the next sync roll all pods whose Postgres image lags
@@ -29,62 +29,62 @@ configuration:
   etcd_host: "example"
   # Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false
   # in Endpoints, with a master service without selector. Scale clusters to one pod before a change:
-  # clusters of several are left as they are, because their members would lose each other.
+  # clusters with several pods are left as they are, because their members would lose contact with
+  # each other.
   kubernetes_use_configmaps: true
   # Spilo image for all database pods; the manifest field `dockerImage` wins.
   docker_image: "ghcr.io/zalando/spilo-18:4.1-p2"
-  # Number of clusters that are worked on at the same time.
+  # Number of clusters that are reconciled concurrently.
   workers: 8
-  # Interval between full looks at all clusters.
+  # Interval between full reconciliations of all clusters.
   resync_period: "30m"
-  # Interval between further looks at clusters whose last operation failed.
+  # Interval between retries for clusters whose last operation failed.
   repair_period: "5m"
-  # Master switch. False: windows from manifest and configuration are ignored, every moment counts as
-  # allowed.
+  # If false, all maintenance windows are ignored and maintenance may run at any time.
   enable_maintenance_windows: true
-  # Maintenance windows of clusters that have none of their own, in UTC: `HH:MM-HH:MM` or
-  # `Ddd:HH:MM-HH:MM`. What waits for them says `maintenance_window_operations`. Entries that cannot
-  # be read are skipped with a notice.
+  # Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`.
+  # `maintenance_window_operations` lists the operations that wait for them. Invalid entries are
+  # skipped with a notice.
   maintenance_windows: ["Sat:02:00-04:00"]
-  # What waits for a maintenance window, where there are any: `upgrade` of the major version,
-  # `node_departure` (switchover away from a node that is drained), `rolling_update` (pods made anew),
-  # `restart` (of PostgreSQL, for a parameter), `pooler_update` (pods of connection poolers). What is
-  # not in the list is done at once. The annotation `pgherd.io/maintenance-until` on a cluster lets
-  # everything go on until the time that it names.
+  # Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),
+  # `node_departure` (switchover away from a draining node), `rolling_update` (recreating pods),
+  # `restart` (of PostgreSQL, for a parameter), `pooler_update` (recreating pooler pods). Other
+  # operations run immediately. The annotation `pgherd.io/maintenance-until` on a cluster allows all
+  # operations until the given time.
   maintenance_window_operations: ["upgrade", "node_departure"]
-  # How many clusters at a time take over what no manifest asked for: a changed configuration, a new
-  # release of the operator. When one does not get well, the others wait until it is mended; a
-  # corrected configuration reaches it first. 0: no limit.
+  # Maximum number of clusters that roll out a new operator configuration or release at the same time.
+  # If one stays unhealthy, the others wait until it is fixed; it receives a corrected configuration
+  # first. 0: no limit.
   max_updating_clusters: 3
-  # Restore each new base backup into a volume of its own and examine it, at the times of
-  # `backup_proof_schedule`; manifest `enableBackupProof` wins. Only pgherd's own image has the
-  # program for it. For that while each cluster needs a volume more, as large as that of a member.
+  # Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest
+  # `enableBackupProof` wins. Requires pgherd's image. During the check, each cluster needs one extra
+  # volume of a member's size.
   enable_backup_proof: false
-  # Cron schedule, in UTC, at which the newest base backup is restored to prove it. Where it was
-  # proved already, nothing is done.
+  # Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified is
+  # skipped.
   backup_proof_schedule: "0 5 * * *"
-  # Make a certificate for each cluster without a section `tls`, signed by an authority of the
-  # cluster's own, and renew it without a restart; manifest `enableServerCertificate` wins. Clients
-  # verify the database with `ca.crt` of the Secret `CLUSTER-certificate`, as operator and poolers do.
-  # Without it pods sign their certificates themselves, which encrypts and proves nothing. Switched
-  # on, it makes the pods of existing clusters anew.
+  # Issue a certificate for each cluster without `tls`, signed by a per-cluster CA, and renew it
+  # without a restart; manifest `enableServerCertificate` wins. Clients, poolers and the operator
+  # verify the server with `ca.crt` in the Secret `CLUSTER-certificate`. If false, pods use
+  # self-signed certificates, which encrypt but do not authenticate. Enabling this option recreates
+  # the pods of existing clusters.
   enable_server_certificates: false
   # Raise the memory request of every container that we build to its memory limit;
-  # `max_memory_request` still counts afterwards.
+  # `max_memory_request` still applies afterwards.
   set_memory_request_to_limit: false
   # Mount a memory-backed `/dev/shm` in the database container. A manifest can only switch it on.
   enable_shm_volume: true
   # Deprecated, use `sidecars`. Sidecar name to image, in every database pod, with the default
   # resources.
   sidecar_docker_images: {"example": "example"}
-  # Complete Kubernetes containers for every database pod, with name and image. On equal names the
+  # Complete Kubernetes containers forevery database pod, with name and image. On equal names the
   # manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a
-  # ConfigMap; `enable_sidecars` does not concern it.
+  # ConfigMap; `enable_sidecars` does not affect it.
   sidecars: []
-  # Least number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
+  # Minimum number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
   # `max_instances`.
   min_instances: -1
-  # Largest number of members; -1 for none. 0 is a real limit and scales everything to nothing.
+  # Maximum number of members; -1 for none. 0 is a real limit and scales every cluster to zero.
   max_instances: -1
   # Name of an annotation; clusters carrying it with value `true` are exempt from `min_instances` and
   # `max_instances`. Empty = feature off.
@@ -92,7 +92,7 @@ configuration:
   # Name of an annotation; clusters carrying it with value `true` are exempt from `min_*_limit` and
   # `max_*_request`. Empty = feature off.
   ignore_resources_limits_annotation_key: "example"
-  # Roles of the database system, and how their passwords rotate.
+  # System roles and password rotation.
   users:
     # Superuser that initdb creates; also the user of the backup job and `POSTGRES_USER` of sidecars.
     # Must differ from the user of the pooler.
@@ -112,12 +112,12 @@ configuration:
     # or rotation is switched off for a user. Raised to twice the interval (with a warning) if
     # smaller.
     password_rotation_user_retention: 180
-  # When clusters are taken to a newer major version.
+  # Policy for major version upgrades.
   major_version_upgrade:
     # `off`: operator never runs the upgrade script except for teams on the allow list; `manual`: a
     # higher version in the manifest triggers it; `full`: in addition clusters below
-    # `minimal_major_version` are taken to `target_major_version` without touching the manifest.
-    # ConfigMap values are not checked; an unknown word behaves like `manual`.
+    # `minimal_major_version` are upgraded to `target_major_version` without touching the manifest.
+    # ConfigMap values are not checked; an unknown value behaves like `manual`.
     major_version_upgrade_mode: "manual"
     # Teams whose clusters are upgraded even in mode `off`. Exact, case-sensitive match with `teamId`.
     major_version_upgrade_team_allow_list: ["example"]
@@ -161,8 +161,8 @@ configuration:
     # (101:103 where no ids are set), no privilege escalation, no capabilities, seccomp
     # RuntimeDefault, and for the database a read-only root file system with volumes at `/run` and
     # `/tmp`, which needs pgherd's own image. Wins over `spilo_privileged`,
-    # `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not count for
-    # clusters that were taken over from another operator; manifest `podSecurityRestricted` wins.
+    # `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not apply to clusters
+    # that were taken over from another operator; manifest `podSecurityRestricted` wins.
     pod_security_restricted: false
     # Namespace to watch; `*` for all, empty for the one of the operator. The environment variable
     # `WATCHED_NAMESPACE` wins.
@@ -177,18 +177,18 @@ configuration:
     # 100%). True also makes Patroni label pods `critical-operation=true` during bootstrap.
     enable_pod_disruption_budget: true
     # Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's
-    # API, and `network_policy_clients` the database. `false` removes them again; while it is not set
-    # nobody looks at them.
+    # API, and `network_policy_clients` the database. `false` deletes the policies. If unset, existing
+    # policies are left alone.
     enable_network_policies: true
     # Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers. Empty:
-    # everybody may.
+    # no restriction.
     network_policy_clients: ["example"]
-    # Namespaces and address ranges that may reach all ports, beside the operator's namespace:
+    # Namespaces and address ranges that may reach all ports, in addition to the operator's namespace:
     # monitoring, or an operator outside of Kubernetes.
     network_policy_operators: ["example"]
     # How a larger `volume.size` is applied. `pvc`: patch the PVC; `ebs`: resize the EBS volume and
     # the file system directly; `mixed`: adjust size, type, iops and throughput through the AWS API,
-    # then patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown words behave like
+    # then patch the PVC; `off`: nothing. ConfigMap values are not checked; unknown values behave like
     # `pvc`.
     storage_resize_mode: "pvc"
     # Allow `initContainers` in manifests. False: new clusters with them are refused, existing ones
@@ -203,7 +203,7 @@ configuration:
     # Name of credential Secrets; placeholders `{username}` (with `-` for `_`), `{cluster}`,
     # `{tprkind}` (`postgresql`) and `{tprgroup}` (`acid.zalan.do`).
     secret_name_template: "{username}.{cluster}.credentials.{tprkind}.{tprgroup}"
-    # DNS domain of the Kubernetes cluster, for names in certificates that pgherd makes. The operator
+    # DNS domain of the Kubernetes cluster, for names in certificates that pgherd issues. The operator
     # itself connects to the address of the leader's pod.
     cluster_domain: "cluster.local"
     # Secret with the token for the Teams API, keys `read-only-token-type` and
@@ -212,7 +212,7 @@ configuration:
     # Deprecated, use `infrastructure_roles_secrets`. Secret with the keys `user1`, `password1`,
     # `inrole1`, `user2` and so on. Without namespace: the one of the operator.
     infrastructure_roles_secret_name: "example"
-    # Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret, as
+    # Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
     # `key:value` pairs with commas between.
     infrastructure_roles_secrets:
     -
@@ -235,8 +235,8 @@ configuration:
     # Label that Patroni keeps on pods with the role (`master`/`replica`); also set on services,
     # endpoints and pooler objects.
     pod_role_label: "spilo-role"
-    # Labels put on all objects of a cluster and used in all selectors. They do not change under a
-    # cluster of several pods.
+    # Labels put on all objects of a cluster and used in all selectors. A change is not applied to a
+    # cluster with several pods.
     cluster_labels: {"application": "spilo"}
     # Label keys copied from the `postgresql` object to child objects (not used in selectors).
     inherited_labels: ["example"]
@@ -251,16 +251,16 @@ configuration:
     # Label whose value is the cluster name.
     cluster_name_label: "cluster-name"
     # Name of an annotation that must hold today's date (`YYYY-MM-DD`, operator local time) at the
-    # moment of deletion, else child objects are kept. Empty = check off.
+    # time of deletion, else child objects are kept. Empty = check off.
     delete_annotation_date_key: "example"
-    # Name of an annotation that must hold the cluster name at the moment of deletion, else child
+    # Name of an annotation that must hold the cluster name at the time of deletion, else child
     # objects are kept. Empty = check off.
     delete_annotation_name_key: "example"
     # Labels a node must carry to count as ready. Non-empty: adds a required node affinity to database
     # and pooler pods, and an unschedulable node that lacks them loses its master pods.
     node_readiness_label: {"example": "example"}
     # How node readiness labels join the required terms of a manifest: `OR` adds one more term, `AND`
-    # adds to every term. Empty: the manifest alone counts.
+    # adds to every term. Empty: only the manifest's terms apply.
     node_readiness_label_merge: "OR"
     # Annotations for database, pooler and backup pods; manifest `podAnnotations` override per key.
     custom_pod_annotations: {"example": "example"}
@@ -281,7 +281,7 @@ configuration:
     pod_antiaffinity_preferred_during_scheduling: false
     # Topology key of that anti-affinity.
     pod_antiaffinity_topology_key: "kubernetes.io/hostname"
-    # Whether a StatefulSet starts its pods one after another or all at once.
+    # `ordered_ready` starts the pods of a cluster one at a time, `parallel` all at once.
     pod_management_policy: "ordered_ready"
     # Keys `when_deleted` and `when_scaled`, values `retain` or `delete`; anything but `delete` means
     # retain. A cluster that is scaled to 0 keeps its volumes in any case.
@@ -296,11 +296,10 @@ configuration:
     # Allow secrets outside the cluster namespace: `<namespace>.<user>` under `users`, and
     # `secretNamespace` of prepared databases.
     enable_cross_namespace_secret: false
-    # Hold the deletion of a `postgresql` object back with the finalizer
-    # `postgres-operator.acid.zalan.do` until its child objects are gone. False takes the finalizer
-    # away again.
+    # Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do`
+    # until its child objects are deleted. False removes the finalizer.
     enable_finalizers: false
-  # Default, least and largest resources of database containers.
+  # Default, minimum and maximum resources of database containers.
   postgres_pod_resources:
     # Default CPU request of the Postgres container, manifest and legacy sidecars and (if its own
     # value is empty) the backup job. Empty or `0` = none.
@@ -312,10 +311,10 @@ configuration:
     default_cpu_limit: "100m"
     # Default memory limit, same scope as the request. Empty or `0` = none.
     default_memory_limit: "100Mi"
-    # Least CPU limit of the database container: smaller and missing limits are raised, with the event
-    # `ResourceLimits`. Empty for none.
+    # Minimum CPU limit of the database container: smaller and missing limits are raised, with the
+    # event `ResourceLimits`. Empty for none.
     min_cpu_limit: "100m"
-    # Least memory limit of the database container: smaller and missing limits are raised, with the
+    # Minimum memory limit of the database container: smaller and missing limits are raised, with the
     # event `ResourceLimits`. Empty for none.
     min_memory_limit: "100Mi"
     # Upper bound for the CPU request of the Postgres container, applied last. Empty or unparsable =
@@ -324,7 +323,7 @@ configuration:
     # Upper bound for the memory request of the Postgres container, applied last. Empty or unparsable
     # = off.
     max_memory_request: "100Mi"
-  # How long the operator waits, and how often it looks.
+  # Timeouts and polling intervals.
   timeouts:
     # Poll interval while waiting for a StatefulSet, its pods, a PDB deletion or
     # `pod_environment_secret`.
@@ -335,9 +334,9 @@ configuration:
     pod_label_wait_timeout: "10m"
     # Time to wait for a deleted pod to disappear.
     pod_deletion_wait_timeout: "10m"
-    # No effect; the environment variable `CRD_READY_WAIT_INTERVAL` counts.
+    # No effect; use the environment variable `CRD_READY_WAIT_INTERVAL`.
     ready_wait_interval: "4s"
-    # No effect; the environment variable `CRD_READY_WAIT_TIMEOUT` counts.
+    # No effect; use the environment variable `CRD_READY_WAIT_TIMEOUT`.
     ready_wait_timeout: "30s"
     # Pause between retries of a Patroni REST call.
     patroni_api_check_interval: "1s"
@@ -355,15 +354,16 @@ configuration:
     enable_replica_load_balancer: false
     # Type LoadBalancer for the replica pooler service unless the manifest says otherwise.
     enable_replica_pooler_load_balancer: false
-    # Type NodePort for the master service unless the manifest says otherwise; beats LoadBalancer. The
-    # port is chosen by Kubernetes.
+    # Type NodePort for the master service unless the manifest says otherwise; overrides LoadBalancer.
+    # The port is chosen by Kubernetes.
     enable_master_node_port: false
-    # Type NodePort for the master pooler service unless the manifest says otherwise; beats
+    # Type NodePort for the master pooler service unless the manifest says otherwise; overrides
     # LoadBalancer.
     enable_master_pooler_node_port: false
-    # Type NodePort for the replica service unless the manifest says otherwise; beats LoadBalancer.
+    # Type NodePort for the replica service unless the manifest says otherwise; overrides
+    # LoadBalancer.
     enable_replica_node_port: false
-    # Type NodePort for the replica pooler service unless the manifest says otherwise; beats
+    # Type NodePort for the replica pooler service unless the manifest says otherwise; overrides
     # LoadBalancer.
     enable_replica_pooler_node_port: false
     # Annotations of all database and pooler services; `serviceAnnotations` and the ones by role of a
@@ -415,10 +415,10 @@ configuration:
     # Cron schedule of dumps; `logicalBackupSchedule` of a manifest wins. The CRD accepts numbers, `*`
     # and `/step` only; a ConfigMap accepts whatever CronJobs accept.
     logical_backup_schedule: "30 00 * * *"
-    # Image of the backup job. `pgherd/postgres` makes dumps, too.
+    # Image of the backup job. `pgherd/postgres` also works.
     logical_backup_docker_image: "ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1"
-    # `sql`: one file by `pg_dumpall`. `databases`: one file for each database, several made at once,
-    # in the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with
+    # `sql`: one file by `pg_dumpall`. `databases`: one file for each database, dumped in parallel, in
+    # the form that `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with
     # pgherd's own image).
     logical_backup_format: "sql"
     # Storage backend, selects which environment variables the job gets.
@@ -444,7 +444,7 @@ configuration:
     # `LOGICAL_BACKUP_S3_SSE` (provider `s3`); server-side encryption mode, empty = none.
     logical_backup_s3_sse: "example"
     # `LOGICAL_BACKUP_S3_RETENTION_TIME`, e.g. `3 days`; manifest `logicalBackupRetention` wins. Empty
-    # = keep all. The reference's image heeds it with the provider `s3` only.
+    # = keep all. The Zalando operator's image applies it with the provider `s3` only.
     logical_backup_s3_retention_time: "example"
     # `LOGICAL_BACKUP_GOOGLE_APPLICATION_CREDENTIALS` when not empty (provider `gcs`).
     logical_backup_google_application_credentials: "example"
@@ -468,7 +468,7 @@ configuration:
     logical_backup_failed_jobs_history_limit: 3
     # ttlSecondsAfterFinished of the jobs.
     logical_backup_ttl_seconds_after_finished: 86400
-  # Switches for looking into the operator.
+  # Debugging options.
   debug:
     # Log at debug level.
     debug_logging: true
@@ -502,11 +502,11 @@ configuration:
     # Teams whose members become superusers in every cluster.
     postgres_superuser_teams: ["example"]
     # Watch `PostgresTeam` objects and honour additional teams and members. The PostgresTeam CRD must
-    # be installed beforehand; the operator does not register it.
+    # be installed first; the operator does not register it.
     enable_postgres_team_crd: false
     # Honour `additionalSuperuserTeams` as well.
     enable_postgres_team_crd_superusers: false
-    # Rename roles of former team members by appending `role_deletion_suffix` and revoke LOGIN; undo
+    # Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN; undo
     # this when the member returns.
     enable_team_member_deprecation: false
     # Suffix used for that renaming.

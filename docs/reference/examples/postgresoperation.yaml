@@ -5,25 +5,25 @@ metadata:
 spec:
   # Name of the `postgresql` resource, in the same namespace.
   cluster: "acid-source"
-  # What is done: `Switchover` hands the leadership to a replica, `Failover` gives it to a member
-  # while nobody leads, `Restart` and `Reload` are about PostgreSQL in one member or all, `Rebuild`
-  # copies a replica anew, `Pause` and `Resume` switch Patroni's automatic off and on, `Upgrade` is
-  # created by the operator for a higher `spec.postgresql.version`, `Restore` gives the cluster the
-  # data of an earlier moment, `Revert` returns to the data that a member kept from before either,
-  # `Confirm` removes them, `Rotate` gives one role or all that rotate new passwords now, `Backup`
-  # makes a full base backup, `Promote` and `Demote` change whether a cluster takes writes or follows
-  # `spec.standby`, although its source objects or does not answer, `Move` gives each member a new
-  # volume of the class and size that the manifest names.
+  # Action to perform. `Switchover` makes a replica the primary. `Failover` promotes a member when
+  # there is no leader. `Restart` and `Reload` apply to PostgreSQL on one member or all. `Rebuild`
+  # reinitializes a replica. `Pause` and `Resume` turn Patroni's maintenance mode on and off.
+  # `Upgrade` is created by the operator when `spec.postgresql.version` is raised. `Restore` performs
+  # point-in-time recovery in place. `Revert` returns to the data kept from before an upgrade or
+  # restore, and `Confirm` deletes that data. `Rotate` changes the password of one role, or of all
+  # roles with rotation. `Backup` takes a full base backup. `Promote` and `Demote` force a cluster to
+  # accept writes or to follow `spec.standby`, even if the check of its source fails or the source is
+  # unreachable. `Move` gives each member a new volume with the class and size in the manifest.
   action: "Restore"
-  # `to`: the member that shall lead (`Switchover`, `Failover`). `member`: the member that is meant
-  # (`Rebuild`; with `Restart` and `Reload` all are when it is absent). `role`: the role that gets a
-  # new password (`Rotate`). With `Upgrade`: `to` is the version, `strategy` = `logical` has it follow
-  # the living one before it takes over, `check` = `true` only looks for what would be in the way,
-  # `wayBack` = `false` has no replica keep the former data. With `Restore`: `at` is the moment, such
-  # as `2026-12-31T14:05:00Z`, and `check` the same.
+  # `to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart`
+  # and `Reload` default to all). `role`: the role that gets a new password (`Rotate`). For `Upgrade`:
+  # `to` is the version, `strategy` = `logical` replicates to the new version before switching,
+  # `check` = `true` only runs the checks, and `wayBack` = `false` keeps no previous data for a
+  # rollback. For `Restore`: `at` is the point in time, such as `2026-12-31T14:05:00Z`, and `check`
+  # works as for `Upgrade`.
   arguments: {"example": "example"}
-  # `false` holds the operation back until somebody sets `true`. Absent: nobody has to approve.
+  # If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.
   approved: true
-  # Seconds after its creation within which the operation has to begin; later it fails. Absent: it
-  # waits for ever.
+  # The operation fails unless it starts within this many seconds of its creation. If absent, it waits
+  # forever.
   startingDeadlineSeconds: 1

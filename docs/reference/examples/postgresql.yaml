@@ -13,11 +13,11 @@ spec:
     # windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past
     # their end of life.
     version: "18"
-    # Server parameters; every value is a string. A name that PostgreSQL does not have, and a value
-    # that it cannot read, are ignored with a warning. Most go to Patroni and are reloaded, or
-    # restarted where PostgreSQL needs it; a few are written into the pods, which then roll
-    # (shared_buffers, shared_preload_libraries, archive_command, ssl*, log*). `password_encryption`
-    # also chooses the hash of role passwords (default scram-sha-256).
+    # Server parameters; every value is a string. Unknown names and invalid values are ignored with a
+    # warning. Most parameters are applied through Patroni with a reload, or a restart if PostgreSQL
+    # requires one. A few are part of the pod template and cause a rolling update (shared_buffers,
+    # shared_preload_libraries, archive_command, ssl*, log*). `password_encryption` also selects the
+    # hash of role passwords (default scram-sha-256).
     parameters: {"example": "example"}
   # Owning team: the `team` label, look-ups in the Teams API and in PostgresTeam objects, the upgrade
   # allow list, `{team}` in DNS names and, if enabled, the beginning of the name. Empty: no human
@@ -26,12 +26,12 @@ spec:
   # Data volume of every database pod (PVC `pgdata-<cluster>-<n>`, access mode ReadWriteOnce, mounted
   # at `/home/postgres/pgdata`).
   volume:
-    # Requested size. Volumes grow by themselves; for a smaller value `pgherd move` copies the data to
-    # new ones. A request that the volumes have not grown to, for example because of a quota, can be
-    # lowered.
+    # Requested size. A larger value expands the volumes. For a smaller value, `pgherd move` copies
+    # the data to new volumes. A request that was not fulfilled, for example because of a quota, can
+    # be lowered.
     size: "10Gi"
-    # The volumes of all members grow by themselves up to this size, a quarter at a time, as soon as
-    # 80 % of one are used. Without it they keep their size until somebody changes it.
+    # Limit for automatic growth. When one volume is 80 % full, the volumes of all members grow by a
+    # quarter, up to this size. If absent, volumes do not grow automatically.
     maxSize: "100Mi"
     # EBS iops; only with `storage_resize_mode: mixed`. Values below 3000 are ignored.
     iops: 1
@@ -39,7 +39,7 @@ spec:
     isSubPathExpr: true
     # Label selector for PVs, copied to the PVC template.
     selector: {}
-    # Storage class of the volume claims. `pgherd move` brings claims that exist to it.
+    # Storage class of the volume claims. `pgherd move` migrates existing volumes to it.
     storageClass: "example"
     # subPath of the data mount.
     subPath: "example"
@@ -47,8 +47,8 @@ spec:
     throughput: 1
     # EBS volume type to convert to; only with `storage_resize_mode: mixed`.
     type: "example"
-  # Further volumes of the database pods. One that is mounted where another already is, or on
-  # `/home/postgres/pgdata`, is left out with a warning.
+  # Additional volumes of the database pods. A volume is skipped with a warning if its mount path is
+  # already in use or is `/home/postgres/pgdata`.
   additionalVolumes:
   -
     # Mount path.
@@ -80,12 +80,12 @@ spec:
     s3_endpoint: "example"
     # `CLONE_AWS_S3_FORCE_PATH_STYLE` as `1` or `0`.
     s3_force_path_style: true
-    # `CLONE_AWS_SECRET_ACCESS_KEY`. Stands in clear text in the manifest; prefer
+    # `CLONE_AWS_SECRET_ACCESS_KEY`. Stored in clear text in the manifest; prefer
     # `pod_environment_secret`.
     s3_secret_access_key: "example"
     # Full WAL path: `CLONE_WALE_S3_PREFIX`.
     s3_wal_path: "example"
-    # Restore from the archive up to this moment (exclusive), with a numeric UTC offset, e.g.
+    # Restore from the archive up to this point in time (exclusive), with a numeric UTC offset, e.g.
     # `2026-05-04T10:00:00+00:00`. Absent: copy the running source.
     timestamp: "2026-12-19T12:40:33+01:00"
     # UID of the source object; becomes `CLONE_WAL_BUCKET_SCOPE_SUFFIX=/<uid>` when no `s3_wal_path`
@@ -125,7 +125,7 @@ spec:
         memory: "100Mi"
     # Schema that receives the lookup function.
     schema: "example"
-    # PgBouncer runs beside PostgreSQL in each database pod, instead of in pods of its own.
+    # Run PgBouncer as a sidecar in each database pod instead of in separate pods.
     sidecar: true
     # Database role of the pooler. The superuser, protected and system names are replaced by the
     # configured one.
@@ -136,11 +136,10 @@ spec:
   databases: {"foo": "example"}
   # Spilo image for this cluster.
   dockerImage: "example"
-  # Restore each new base backup into a volume of its own and examine it. The status says what came of
-  # it.
+  # Verify each new base backup by restoring it to a separate volume. The status reports the result.
   enableBackupProof: true
-  # Make a certificate for this cluster, where there is no section `tls`, and renew it. Clients find
-  # the authority to trust in `ca.crt` of the Secret `CLUSTER-certificate`.
+  # Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is
+  # `ca.crt` in the Secret `CLUSTER-certificate`.
   enableServerCertificate: true
   # True: run a pooler in front of the master service. False: none. Unset: one runs if
   # `connectionPooler` is present.
@@ -149,21 +148,21 @@ spec:
   enableLogicalBackup: true
   # Make the master service a LoadBalancer. Ignored when the matching NodePort switch is on.
   enableMasterLoadBalancer: true
-  # Make the master service a NodePort service; beats LoadBalancer.
+  # Make the master service a NodePort service; overrides LoadBalancer.
   enableMasterNodePort: true
   # Make the master pooler service a LoadBalancer. Ignored when the matching NodePort switch is on.
   enableMasterPoolerLoadBalancer: true
-  # Make the master pooler service a NodePort service; beats LoadBalancer.
+  # Make the master pooler service a NodePort service; overrides LoadBalancer.
   enableMasterPoolerNodePort: true
   # Run a pooler in front of the replica service.
   enableReplicaConnectionPooler: true
   # Make the replica service a LoadBalancer. Ignored when the matching NodePort switch is on.
   enableReplicaLoadBalancer: true
-  # Make the replica service a NodePort service; beats LoadBalancer.
+  # Make the replica service a NodePort service; overrides LoadBalancer.
   enableReplicaNodePort: true
   # Make the replica pooler service a LoadBalancer. Ignored when the matching NodePort switch is on.
   enableReplicaPoolerLoadBalancer: true
-  # Make the replica pooler service a NodePort service; beats LoadBalancer.
+  # Make the replica pooler service a NodePort service; overrides LoadBalancer.
   enableReplicaPoolerNodePort: true
   # Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a
   # global true.
@@ -173,29 +172,29 @@ spec:
   env: []
   # envFrom of the Postgres container, passed through.
   envFrom: []
-  # With asynchronous replication: a replica takes over as soon as the primary's pod is known to have
-  # ended, and what it did not have yet is lost. Without this the pod has until `ttl` to come back
-  # with every row. Synchronous clusters lose nothing and always do it.
+  # With asynchronous replication, promote a replica as soon as the primary's pod is known to have
+  # stopped. Transactions that the replica has not received are lost. By default the pod has `ttl`
+  # seconds to return with all its data. Synchronous clusters lose nothing and always fail over
+  # immediately.
   fastFailover: true
-  # Who may do what in which database. What is missing is given again; what is taken off the list is
-  # taken back.
+  # Privileges of roles. Missing privileges are granted again. Privileges removed from the list are
+  # revoked.
   grants:
   -
-    # Who gets them: a role of this cluster, with or without a login.
+    # Role that receives the privileges: any role of this cluster, with or without LOGIN.
     role: "example"
     # The database. Without `schema` the privileges are on the database itself: CONNECT, CREATE,
     # TEMPORARY.
     database: "foo"
-    # What the role may do.
+    # Privileges to grant.
     privileges: ["TEMPORARY"]
     # The schema. Without `tables` the privileges are on the schema itself: CREATE, USAGE.
     schema: "example"
-    # Tables and views of the schema. `*` means all, also those that are made later. The role may then
-    # use the schema, and with INSERT or UPDATE on all tables their sequences.
+    # Tables and views of the schema. `*` means all, including those created later. The role also gets
+    # USAGE on the schema. INSERT or UPDATE on all tables includes the use of their sequences.
     tables: ["example"]
-  # True: the cluster sleeps. It has no pods, no poolers and no dumps; volumes, Secrets and the
-  # archive stay, and nothing else in this manifest has to be changed for it. Without it, or with
-  # false, everything comes back as it was.
+  # Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no
+  # other field has to change. Remove the field or set it to false to start the cluster again.
   hibernated: true
   # Init containers, complete Kubernetes containers with name and image. Refused while
   # `enable_init_containers` is off.
@@ -210,9 +209,10 @@ spec:
   # `Ddd:HH:MM-HH:MM`, both ends included, not across midnight. A list with entries replaces the one
   # of the operator configuration.
   maintenanceWindows: ["Sat:02:00-04:00"]
-  # Node port of the master service. Counts only when the manifest itself sets `enableMasterNodePort`.
+  # Node port of the master service. Applies only when the manifest itself sets
+  # `enableMasterNodePort`.
   masterNodePort: 1
-  # Node port of the master pooler service. Counts only when the manifest itself sets
+  # Node port of the master pooler service. Applies only when the manifest itself sets
   # `enableMasterPoolerNodePort`.
   masterPoolerNodePort: 1
   # Overrides for the master and master pooler service.
@@ -229,7 +229,7 @@ spec:
     initdb: {"example": "example"}
     # Seconds between two runs of the loop. 0 counts as absent.
     loop_wait: 1
-    # Most bytes that a candidate for failover may lag behind. 0 counts as absent.
+    # Maximum replica lag of a failover candidate, in bytes. 0 counts as absent.
     maximum_lag_on_failover: 1
     # Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all
     # +<pam_role_name> all pam` if people log in through the Teams API.
@@ -247,18 +247,19 @@ spec:
     synchronous_mode_strict: true
     # Number of synchronous replicas, with synchronous_mode.
     synchronous_node_count: 1
-    # Seconds that the leader lock lives without being renewed, at least `loop_wait` + 2 *
-    # `retry_timeout`. 0 counts as absent.
+    # Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
+    # absent.
     ttl: 1
   # Annotations of database, pooler and backup pods; override `custom_pod_annotations` per key.
   podAnnotations: {"example": "example"}
   # Priority class of database pods.
   podPriorityClassName: "example"
-  # Whether the pods of this cluster pass the restricted Pod Security Standard, see the option. In a
-  # cluster that was taken over from another operator only this field counts.
+  # Make the pods comply with the restricted Pod Security Standard; see the option
+  # `pod_security_restricted`. A cluster taken over from another operator ignores the option and uses
+  # only this field.
   podSecurityRestricted: true
   # Databases with owner, reader and writer roles, schemas and extensions. Present but empty (`{}`)
-  # makes one database named like the cluster, with `-` replaced by `_`.
+  # creates one database named like the cluster, with `-` replaced by `_`.
   preparedDatabases:
     example:
       # Also create LOGIN roles `<db>_owner_user`, `<db>_reader_user`, `<db>_writer_user`.
@@ -275,27 +276,27 @@ spec:
       # Namespace of the secrets of the default users. Ignored with a warning unless
       # `enable_cross_namespace_secret`.
       secretNamespace: "example"
-  # What happens to roles and databases that leave this manifest. By default nothing, as in the
-  # reference.
+  # Policy for roles and databases that are removed from this manifest. By default they are kept.
   removal:
-    # `keep` (default): nothing. `disable`: they cannot log in any more. `drop`: they are dropped, and
-    # what they own goes to the owner of its database. Roles that a person made are never touched.
+    # `keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role and
+    # reassigns its objects to the owner of each database. Roles created by hand are never changed.
     roles: "drop"
-    # `keep` (default): nothing. `disable`: nobody can connect any more, the data stay. `drop`: those
-    # are dropped that `destroyDataOf` names, too. Databases that a person made are never touched.
+    # `keep` (default) leaves the database unchanged. `disable` refuses connections and keeps the
+    # data. `drop` drops the database if `destroyDataOf` also lists it. Databases created by hand are
+    # never changed.
     databases: "drop"
-    # Databases that may be dropped with all their data. Each has to be written here.
+    # Databases that may be dropped with all their data. Each has to be listed by name.
     destroyDataOf: ["example"]
-  # Node port of the replica service. Counts only when the manifest itself sets
+  # Node port of the replica service. Applies only when the manifest itself sets
   # `enableReplicaNodePort`.
   replicaNodePort: 1
-  # Node port of the replica pooler service. Counts only when the manifest itself sets
+  # Node port of the replica pooler service. Applies only when the manifest itself sets
   # `enableReplicaPoolerNodePort`.
   replicaPoolerNodePort: 1
   # Overrides for the replica and replica pooler service.
   replicaServiceAnnotations: {"example": "example"}
-  # Requests and limits of the database container. The operator configuration gives defaults, least
-  # limits and largest requests; a limit below its request is raised to it.
+  # Requests and limits of the database container. The operator configuration sets defaults, minimum
+  # limits and maximum requests; a limit below its request is raised to it.
   resources:
     # Upper limits.
     limits:
@@ -321,7 +322,7 @@ spec:
   schedulerName: "example"
   # Annotations of all four services of the cluster.
   serviceAnnotations: {"example": "example"}
-  # Further containers of the database pods. They get the data volume and the variables POD_NAME,
+  # Additional containers of the database pods. They get the data volume and the variables POD_NAME,
   # POD_NAMESPACE, POSTGRES_USER and POSTGRES_PASSWORD, which they cannot override. Refused while
   # `enable_sidecars` is off.
   sidecars:
@@ -378,7 +379,7 @@ spec:
     # `standby_host`.
     standby_primary_slot_name: "example"
   # Change data capture for the FabricEventStream operator (`zalando.org/v1`). Entries force
-  # `wal_level: logical` and make the role `fes_user`, slots, publications
+  # `wal_level: logical` and create the role `fes_user`, slots, publications
   # `fes_<database>_<applicationId>` and one FabricEventStream per applicationId. Skipped when its CRD
   # is not installed.
   streams:

@@ -3,11 +3,11 @@ kind: PostgresTeam
 metadata:
   name: acid-example
 spec:
-  # Team to further teams, whose members also get login roles in its clusters.
+  # Maps a team to additional teams whose members also get login roles in its clusters.
   additionalTeams: {"example": ["example"]}
-  # Team to further teams, whose members become superusers in its clusters; counts only with the
+  # Maps a team to additional teams whose members become superusers in its clusters. Requires the
   # option `enable_postgres_team_crd_superusers`.
   additionalSuperuserTeams: {"example": ["example"]}
-  # Team to further user names. The team need not be known to the Teams API, and no Teams API is
-  # needed.
+  # Maps a team to additional user names. Works without a Teams API, and for teams that it does not
+  # know.
   additionalMembers: {"example": ["example"]}

@@ -1,11 +1,11 @@
-"""The public API as models: what people write, checked strictly, with all faults at once.
+"""Models of the public API. Validation is strict and reports all errors at once.
 
 ====================  ==============================================================================
-``manifest/``         the ``postgresql`` and ``PostgresTeam`` resources, one file per section
+``manifest/``         the ``postgresql`` and ``PostgresTeam`` resources
 ``configuration/``    the operator's options, in both of their forms
-``reference/``        what is said about fields and options, made from the models
+``reference/``        documentation of fields and options, generated from the models
 ``conditions``        the one list of condition types and reasons
-``crd``               the CustomResourceDefinitions, made from the models
+``crd``               the CustomResourceDefinitions, generated from the models
 ====================  ==============================================================================
 """
 

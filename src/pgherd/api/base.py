@@ -3,7 +3,7 @@
 Invariant: a model accepts exactly what an API server with our CRD stores. Hence: strict types (no ``"2"`` for ``2``),
 unknown keys are dropped as the server prunes them, and a null for a field that is not nullable counts as absent.
 
-Models are frozen. An absent field is ``None``, which always means "inherit": the defaults of this API stand in the
+Models are frozen. An absent field is ``None``, which always means "inherit": the defaults of this API are in the
 operator configuration, not in the resource, so that changing a default reaches existing clusters.
 """
 
@@ -21,7 +21,7 @@ NOTHING: Mapping[str, Any] = MappingProxyType({})
 
 @dataclass(frozen=True)
 class Schema:
-    """What a type or field adds to its node of the structural schema, for example ``Schema({"pattern": P_CPU})``."""
+    """Extra keywords for a field's node in the structural schema, for example ``Schema({"pattern": P_CPU})``."""
 
     extra: Mapping[str, Any] = field(default_factory=lambda: NOTHING)
 

@@ -1,8 +1,8 @@
-"""The one list of what a status may say: the reference's single word, our conditions, and their reasons.
+"""Status values, condition types and reasons.
 
-``PostgresClusterStatus`` is what users of the reference look at (spec api 2.8). The conditions say more; each has a
-status (True, False, Unknown), one reason from the list below, and a message that names the field and the cure. A reason
-is never renamed: people and tools match on it.
+``PostgresClusterStatus`` is the Zalando operator's summary (spec api 2.8). Conditions add detail: each has a status
+(True, False, Unknown), a reason from the list below, and a message that names the field and the fix. Reasons are never
+renamed, because tools match on them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ class ClusterStatus(StrEnum):
     UNKNOWN = ""
     """Never handled yet."""
     CREATING = "Creating"
-    """A new cluster is being made."""
+    """A new cluster is being created."""
     UPDATING = "Updating"
     """A change is being applied."""
     RUNNING = "Running"
@@ -33,30 +33,30 @@ class ClusterStatus(StrEnum):
 
 
 FAILED = frozenset({ClusterStatus.CREATE_FAILED, ClusterStatus.UPDATE_FAILED, ClusterStatus.SYNC_FAILED})
-"""What counts as failed when it comes to trying again sooner."""
+"""Statuses that cause an earlier retry."""
 
 
 class ConditionType(StrEnum):
-    """Types of ``status.conditions``; for each, whether True is the good news."""
+    """Types of ``status.conditions``. Each description states what True means."""
 
     READY = "Ready"
-    """A primary takes writes, and the roles and databases of the manifest were made once."""
+    """A primary accepts writes, and the roles and databases of the manifest have been created."""
     PROGRESSING = "Progressing"
-    """Something is still being done, or waits for its moment."""
+    """A change is in progress or pending."""
     DEGRADED = "Degraded"
-    """The cluster works with less than it should have, or a part of the last pass failed."""
+    """The cluster runs with reduced capacity, or part of the last pass failed."""
     CONFIGURATION_VALID = "ConfigurationValid"
     """The manifest can be read and acted upon as a whole."""
     PAUSED = "Paused"
-    """Patroni's maintenance mode is on: nobody takes over when the primary fails."""
+    """Patroni's maintenance mode is on: there is no automatic failover."""
     DISK_SPACE = "DiskSpace"
-    """The members' volumes have room. Only clusters whose members say how full theirs are have it."""
+    """The members have enough disk space. Present only if the members report their disk usage."""
     ARCHIVING = "Archiving"
     """Write-ahead log reaches the archive."""
     BACKED_UP = "BackedUp"
-    """There is a base backup, and the last try to make one succeeded."""
+    """A base backup exists, and the last backup attempt succeeded."""
     BACKUP_PROVED = "BackupProved"
-    """A base backup was restored and found whole, and no later try to do that failed."""
+    """A base backup was restored and verified, and no later verification failed."""
     DUMPED = "Dumped"
     """The last logical backup was made. Only clusters with ``enableLogicalBackup`` have it."""
 
@@ -114,72 +114,72 @@ LASTS_UNTIL_SOMEBODY_ACTS = frozenset(
         Reason.VERSION_PAST_END_OF_LIFE,
     }
 )
-"""Of the others pgherd or Kubernetes takes care. One list for the console, the command line and alerts."""
+"""Reasons that persist until a user acts. Shared by the console, the command line and the alerts."""
 
 
 REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
     ConditionType.READY: {
-        Reason.PRIMARY_UP: "a member takes writes, or leads a standby cluster",
-        Reason.NO_PRIMARY: "no member takes writes, or leads a standby cluster",
+        Reason.PRIMARY_UP: "a member accepts writes or is the standby leader",
+        Reason.NO_PRIMARY: "no member accepts writes or is the standby leader",
         Reason.OBJECT_MISSING: "no pod runs, because the manifest names an object that does not exist",
-        Reason.READ_ONLY: "the primary's volume is nearly full, so the database only reads",
+        Reason.READ_ONLY: "the primary's volume is nearly full, so the database is read-only",
         Reason.NO_INSTANCES: "the manifest asks for no members",
-        Reason.HIBERNATED: "the cluster sleeps, as its manifest says; pgherd wake starts it",
-        Reason.DATABASES_PENDING: "a primary of a new cluster is up, roles and databases are not made yet",
+        Reason.HIBERNATED: "the cluster is hibernated; pgherd wake starts it",
+        Reason.DATABASES_PENDING: "the new primary is up, but roles and databases are not created yet",
     },
     ConditionType.PROGRESSING: {
-        Reason.CREATING: "the cluster has never been complete",
+        Reason.CREATING: "the cluster is being created",
         Reason.UPDATING: "a change is being carried out",
-        Reason.DELETING: "the resource was deleted, and what belongs to it is being removed",
+        Reason.DELETING: "the resource was deleted, and its objects are being removed",
         Reason.BLOCKED: "a step is held back; the message says by what and until when",
-        Reason.OTHERS_FIRST: "others take over first what changed in the operator; the message says how to go on",
+        Reason.OTHERS_FIRST: "other clusters roll out an operator change first; the message says how to proceed",
         Reason.AS_WANTED: "nothing is left to do",
         Reason.INVALID: "the manifest, or a part of it, cannot be used, so nothing is done for it",
     },
     ConditionType.DEGRADED: {
-        Reason.STEP_FAILED: "a step of the last pass failed and is tried again",
+        Reason.STEP_FAILED: "a step of the last pass failed and will be retried",
         Reason.MEMBERS_UNHEALTHY: "members are missing or do not follow the primary",
         Reason.POOLERS_UNHEALTHY: "pods of a connection pooler do not run",
-        Reason.UNKNOWN: "the members could not be asked",
-        Reason.AS_WANTED: "all members are there and healthy",
+        Reason.UNKNOWN: "the members are unreachable",
+        Reason.AS_WANTED: "all members are running and healthy",
     },
     ConditionType.CONFIGURATION_VALID: {
-        Reason.VALID: "everything in the manifest is understood",
-        Reason.INVALID: "the manifest cannot be used; nothing is touched, running pods go on",
-        Reason.NOT_YET_HANDLED: "the manifest is right, and asks for something that this version does not do",
-        Reason.VERSION_PAST_END_OF_LIFE: "PostgreSQL no longer mends this major version; upgrade it",
-        Reason.WARNINGS: "the manifest is right, and a part of it is skipped or corrected",
+        Reason.VALID: "the manifest is valid",
+        Reason.INVALID: "the manifest is invalid; nothing is changed and pods keep running",
+        Reason.NOT_YET_HANDLED: "the manifest is valid, but uses a feature that this version lacks",
+        Reason.VERSION_PAST_END_OF_LIFE: "this major version has reached end of life; upgrade it",
+        Reason.WARNINGS: "the manifest is valid, but part of it is skipped or corrected",
     },
     ConditionType.PAUSED: {
-        Reason.MAINTENANCE_MODE: "somebody paused Patroni",
+        Reason.MAINTENANCE_MODE: "Patroni is paused",
         Reason.AUTOMATIC: "Patroni manages the members",
-        Reason.UNKNOWN: "Patroni could not be asked",
+        Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.DISK_SPACE: {
-        Reason.ENOUGH: "each member has room on its volume",
-        Reason.FILLING: "80 % of a volume are used, or it will be full within days; the message names the member",
-        Reason.READ_ONLY: "the primary's volume is nearly full; writes go on by themselves as soon as there is room",
+        Reason.ENOUGH: "every member has enough disk space",
+        Reason.FILLING: "a volume is 80 % full, or will be full within days; the message names the member",
+        Reason.READ_ONLY: "the primary's volume is nearly full; writes resume automatically once space is free",
     },
     ConditionType.ARCHIVING: {
-        Reason.ARCHIVED: "what the primary writes reaches the archive",
-        Reason.NOT_ARCHIVED: "the archive does not take it; the message says why, and when the volume will be full",
+        Reason.ARCHIVED: "the primary's WAL reaches the archive",
+        Reason.NOT_ARCHIVED: "archiving fails; the message says why, and when the volume will be full",
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so nothing is archived",
-        Reason.UNKNOWN: "Patroni could not be asked",
+        Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.BACKED_UP: {
-        Reason.RESTORABLE: "the message says from which moment on everything can be restored",
+        Reason.RESTORABLE: "the message gives the earliest point in time that can be restored",
         Reason.NO_BACKUP: "the first base backup is not finished",
-        Reason.BACKUP_FAILED: "the last try to make a base backup failed",
+        Reason.BACKUP_FAILED: "the last base backup failed",
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so no base backup is made",
-        Reason.UNKNOWN: "Patroni could not be asked",
+        Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.BACKUP_PROVED: {
-        Reason.PROVED: "the message says which base backup was restored and found whole",
-        Reason.NOT_PROVED: "the newest base backup could not be restored, or is not whole",
+        Reason.PROVED: "the message says which base backup was restored and verified",
+        Reason.NOT_PROVED: "the newest base backup could not be restored, or is damaged",
     },
     ConditionType.DUMPED: {
         Reason.DUMP_COMPLETE: "the message says when the last logical backup was finished",
-        Reason.DUMP_FAILED: "the last Job of the schedule failed; the message names the way to its log",
+        Reason.DUMP_FAILED: "the last Job of the schedule failed; the message says how to read its log",
         Reason.NO_DUMP: "the first logical backup is not finished",
     },
 }

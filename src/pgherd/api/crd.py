@@ -1,11 +1,11 @@
-"""The CustomResourceDefinitions, made from the models.
+"""The CustomResourceDefinitions, generated from the models.
 
-They are structural, carry a description for every field, and accept what the reference's accept, except for the
+They are structural, carry a description forevery field, and accept what the Zalando operator's accept, except for the
 differences listed in :mod:`pgherd.api.reference.differences`.
 
-There are deliberately no CEL rules. A rule that is stricter than the reference's schema would refuse every write to an
-object that is already stored with the old value, the removal of a finalizer included, on servers that do not ratchet
-(before Kubernetes 1.30). What only a rule could say earlier is said by the admission webhook and in a condition.
+There are deliberately no CEL rules. A rule that is stricter than the Zalando operator's schema would refuse every write
+to an object that is already stored with the old value, the removal of a finalizer included, on servers that do not
+ratchet (before Kubernetes 1.30). The admission webhook and a condition report such errors instead.
 """
 
 from __future__ import annotations
@@ -28,19 +28,23 @@ _CONDITION: dict[str, Any] = {
     "type": "object",
     "required": ["type", "status"],
     "properties": {
-        "type": {"type": "string", "description": "What the condition is about, for example Ready."},
-        "status": {"type": "string", "enum": ["True", "False", "Unknown"], "description": "Whether it holds."},
-        "reason": {"type": "string", "description": "Why, as one CamelCase word."},
-        "message": {"type": "string", "description": "Why, for a person, with the field and the cure."},
-        "observedGeneration": {"type": "integer", "format": "int64", "description": "The generation it speaks of."},
-        "lastTransitionTime": {"type": "string", "format": "date-time", "description": "When the status changed last."},
+        "type": {"type": "string", "description": "Type of the condition, for example Ready."},
+        "status": {"type": "string", "enum": ["True", "False", "Unknown"], "description": "Status of the condition."},
+        "reason": {"type": "string", "description": "Machine-readable reason, in CamelCase."},
+        "message": {"type": "string", "description": "Human-readable details, with the field and the fix."},
+        "observedGeneration": {"type": "integer", "format": "int64", "description": "Generation that was observed."},
+        "lastTransitionTime": {
+            "type": "string",
+            "format": "date-time",
+            "description": "Time of the last status change.",
+        },
     },
 }
 _STATUS: dict[str, Any] = {
     "observedGeneration": {"type": "integer", "format": "int64", "description": "The generation last handled."},
     "conditions": {
         "type": "array",
-        "description": "What is known about the object, one entry per type.",
+        "description": "Current conditions, one per type.",
         "items": _CONDITION,
         "x-kubernetes-list-type": "map",
         "x-kubernetes-list-map-keys": ["type"],
@@ -112,7 +116,7 @@ def _names(kind: str, plural: str, short: str, categories: Sequence[str]) -> dic
 
 def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
     """``postgresqls.acid.zalan.do``; the kind is all lower case."""
-    word = {"type": "string", "description": "The condensed state: Creating, Updating, Running, or what failed."}
+    word = {"type": "string", "description": "Summary: Creating, Updating, Running, or the kind of failure."}
     status = _status(PostgresClusterStatus=word) | {"required": ["PostgresClusterStatus"]}
     schema = _object("spec", structural(PostgresqlSpec), "Desired state of one PostgreSQL cluster.", status)
     names = _names("postgresql", "postgresqls", "pg", categories)
@@ -140,18 +144,18 @@ def postgres_team_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
 
 
 def postgres_operation_crd() -> dict[str, Any]:
-    """``postgresoperations.pgherd.io``: in no category, because it is of interest only when somebody asks for it."""
+    """``postgresoperations.pgherd.io``. It has no category, so ``kubectl get all`` does not list it."""
     version = f"{operation.GROUP}/{operation.VERSION}"
     text, moment = {"type": "string"}, {"type": "string", "format": "date-time"}
     step = {
-        "name": {**text, "description": "What is done."},
+        "name": {**text, "description": "Name of the step."},
         "state": {**text, "description": "Running, Succeeded or Failed."},
-        "message": {**text, "description": "What came of it, where there is more to say."},
-        "startTime": {**moment, "description": "When it began."},
-        "completionTime": {**moment, "description": "When it was over."},
+        "message": {**text, "description": "Details of the result, if any."},
+        "startTime": {**moment, "description": "Time at which the step started."},
+        "completionTime": {**moment, "description": "Time at which the step finished."},
         "before": {
             "type": "object",
-            "description": "What was there before; the step is over when that has changed.",
+            "description": "State before the step. The step is complete once this state has changed.",
             "additionalProperties": text,
         },
     }
@@ -160,12 +164,12 @@ def postgres_operation_crd() -> dict[str, Any]:
         "description": "Written by the operator only.",
         "properties": {
             "phase": {**text, "description": "Pending, Running, Succeeded or Failed."},
-            "message": {**text, "description": "How far it is, or what came of it."},
-            "startTime": {**moment, "description": "When it began."},
-            "completionTime": {**moment, "description": "When it ended."},
+            "message": {**text, "description": "Progress or result."},
+            "startTime": {**moment, "description": "Time at which the operation started."},
+            "Time at which the operation finished.": {**moment, "description": "When it ended."},
             "steps": {
                 "type": "array",
-                "description": "In the order in which they began.",
+                "description": "Steps in the order in which they started.",
                 "items": {"type": "object", "required": ["name"], "properties": step},
             },
         },
@@ -177,7 +181,7 @@ def postgres_operation_crd() -> dict[str, Any]:
         ("Message", "string", ".status.message"),
         ("Age", "date", ".metadata.creationTimestamp"),
     )
-    description = "What shall be done with one PostgreSQL cluster, once."
+    description = "A one-time operation on a PostgreSQL cluster."
     schema = _object("spec", structural(operation.PostgresOperationSpec), description, status, version)
     return _definition(_names(operation.KIND, operation.PLURAL, "pgop", ()), schema, columns, version)
 

@@ -19,7 +19,7 @@ DECODING = "decoding"
 """Type of an error that an API server does not notice: the object is stored and becomes a condition (spec api 2.3)."""
 
 EMBEDDED = "embedded"
-"""Type of the one error that carries all faults found inside an embedded Kubernetes object."""
+"""Type of the one error that carries all errors found inside an embedded Kubernetes object."""
 
 _CURES = {
     "string_type": 'write a string; numbers and yes/no need quotes, as in "18"',
@@ -47,7 +47,7 @@ def problem(text: str, cure: str = "", *, kind: str = "rule") -> PydanticCustomE
 
 
 def several(faults: Sequence[Fault], late: Sequence[Fault] = ()) -> PydanticCustomError:
-    """One error that carries faults with paths relative to the field; ``late`` ones no API server notices."""
+    """One error that carries errors with paths relative to the field; ``late`` ones no API server notices."""
     return PydanticCustomError(EMBEDDED, "embedded object", {"faults": tuple(faults), "late": tuple(late)})
 
 
@@ -83,7 +83,7 @@ def _one(detail: ErrorDetails, base: str) -> Iterator[tuple[str, Fault]]:
 
 
 def type_name(value: Any) -> str:
-    """What a value is, without showing it."""
+    """Describe the type of a value without revealing the value."""
     if isinstance(value, bool):
         return "true or false"
     names = {str: "a string", int: "a number", float: "a number", list: "a list", dict: "an object", type(None): "null"}
@@ -91,5 +91,5 @@ def type_name(value: Any) -> str:
 
 
 def faults_of(error: ValidationError, base: str = "") -> list[tuple[str, Fault]]:
-    """All faults of a validation error, each with its kind (pydantic's type, or one of ours)."""
+    """All errors of a validation error, each with its kind (pydantic's type, or one of ours)."""
     return [fault for detail in error.errors(include_url=False) for fault in _one(detail, base)]

@@ -18,14 +18,14 @@ LARGEST = 2**63
 """Kubernetes represents no larger amount."""
 
 _EXPONENT = 400
-"""Larger exponents are no amount of anything; refusing them keeps a hostile one from eating memory."""
+"""Largest accepted exponent. The limit keeps hostile input from exhausting memory."""
 
 
 @lru_cache(4096)
 def parse(text: str) -> Fraction:
-    """The exact value, in cores or bytes. Remembered, because few texts occur many times in each pass.
+    """The exact value, in cores or bytes. Cached, because few texts occur many times in each pass.
 
-    Raises ValueError when the text is no quantity.
+    Raises ValueError when the text is not a quantity.
     """
     match = _QUANTITY.fullmatch(text)
     if match is None or (match[3] and len(match[3]) > 4) or len(text) > 64:
@@ -44,7 +44,7 @@ def parse(text: str) -> Fraction:
 def canonical(text: str) -> str:
     """The same amount in a spelling that Kubernetes reads; unchanged when it already reads it.
 
-    Raises ValueError when the text is no quantity.
+    Raises ValueError when the text is not a quantity.
     """
     value = parse(text)
     if _KUBERNETES.fullmatch(text):
@@ -55,5 +55,5 @@ def canonical(text: str) -> str:
 
 
 def is_unset(text: str | None) -> bool:
-    """Whether a resource value counts as not given: absent, empty, ``0`` or ``null`` (spec api 2.6.1)."""
+    """True if a resource value counts as not given: absent, empty, ``0`` or ``null`` (spec api 2.6.1)."""
     return text in (None, "", "0", "null")

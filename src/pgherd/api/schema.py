@@ -5,7 +5,7 @@ The walk goes over the models' own annotations and not over pydantic's JSON sche
 structural form raises TypeError when the schema is built.
 
 Only options of the operator configuration have defaults. A default in a cluster's manifest would freeze what the
-configuration means at the moment of the write.
+configuration means at the time of the write.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def defaults_of(field: FieldInfo) -> Defaults | None:
 
 
 def _marks(metadata: Iterable[Any]) -> dict[str, Any]:
-    """What annotations add to a node: formats, patterns, bounds, nullable."""
+    """Return what annotations add to a node: formats, patterns, bounds, nullable."""
     out: dict[str, Any] = {}
     for mark in metadata:
         if isinstance(mark, FieldInfo):

@@ -1,8 +1,8 @@
 """The scalar types of the API: patterns, quantities, Go durations, maintenance windows, names.
 
 Each annotated type checks what the CRD's schema checks and carries the same rule as :class:`~pgherd.api.base.Schema`,
-so that the model and the CRD cannot drift apart. Patterns are those of the reference (spec api 2.4), applied as Go
-applies them: ASCII digits, and ``$`` only at the very end.
+so that the model and the CRD cannot drift apart. Patterns are those of the Zalando operator (spec api 2.4), applied as
+Go applies them: ASCII digits, and ``$`` only at the very end.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def compiled(pattern: str) -> re.Pattern[str]:
 
 
 def matching(pattern: str, meaning: str, cure: str) -> Callable[[str], str]:
-    """A check that a string matches, with words for a person."""
+    """Return a validator for a pattern, with a readable error message."""
     expression = compiled(pattern)
 
     def check(value: str) -> str:
@@ -94,7 +94,7 @@ def null_is_empty(value: Any) -> Any:
 
 
 def _fits_int32(value: int) -> int:
-    """An API server stores a larger number all the same; the reference's decoder then gives up (measured, 1.34)."""
+    """An API server stores a larger number anyway; the Zalando operator's decoder then gives up (measured, 1.34)."""
     if not -(2**31) <= value < 2**31:
         raise problem("does not fit 32 bits", f"use at most {2**31 - 1}", kind=DECODING)
     return value
@@ -116,7 +116,7 @@ Cpu = Annotated[str, AfterValidator(matching(P_CPU, "an amount of CPU", _CPU_CUR
 """A CPU quantity as a string; a bare number is refused."""
 
 P_MEMORY_ACCEPTED = r"^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$"
-"""The reference's pattern and the suffix ``k``, the one spelling that Kubernetes itself reads (spec api Q12)."""
+"""The Zalando operator's pattern and the suffix ``k``, the one spelling that Kubernetes itself reads (spec api Q12)."""
 
 Memory = Annotated[
     str,
@@ -152,7 +152,7 @@ SecretText = Annotated[SecretStr, Schema({"type": "string"})]
 """Clear text in the manifest, hidden in every output of the program; read with ``get_secret_value()``."""
 
 UInt32 = Annotated[Int32, Field(ge=0)]
-"""Not negative; the published format is int32 all the same."""
+"""Not negative; the published format is int32 anyway."""
 
 P_CPU_OR_EMPTY = r"^(|\d+m|\d+(\.\d{1,3})?)$"
 P_MEMORY_OR_EMPTY = r"^(|\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$"

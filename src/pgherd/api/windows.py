@@ -2,7 +2,7 @@
 
 A window is ``HH:MM-HH:MM`` (every day) or ``Ddd:HH:MM-HH:MM``, in UTC, both ends inclusive at minute precision, and
 does not cross midnight (spec api 2.6.8). The schema also lets spaces around it and one-digit minutes pass; we read them
-as they are meant, where the reference makes the whole resource invalid (spec api Q11).
+as they are meant, where the Zalando operator makes the whole resource invalid (spec api Q11).
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from datetime import UTC, datetime, timedelta
 from typing import Literal
 
 WindowOperation = Literal["upgrade", "node_departure", "rolling_update", "restart", "pooler_update"]
-"""What may have to wait for a window."""
+"""Operations that can be restricted to maintenance windows."""
 OPEN_UNTIL = "pgherd.io/maintenance-until"
-"""Annotation of a cluster: an RFC 3339 time until which a person lets everything happen that waits for a window."""
+"""Cluster annotation: an RFC 3339 time until which maintenance is allowed outside the windows."""
 
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _WINDOW = re.compile(r" *(?:(Mon|Tue|Wed|Thu|Fri|Sat|Sun):)?(\d{1,2}):(\d{1,2})-(\d{1,2}):(\d{1,2}) *", re.ASCII)
@@ -24,14 +24,14 @@ _WINDOW = re.compile(r" *(?:(Mon|Tue|Wed|Thu|Fri|Sat|Sun):)?(\d{1,2}):(\d{1,2})-
 
 @dataclass(frozen=True)
 class Window:
-    """``day`` is 0 for Monday, None for every day; ``start`` and ``end`` are minutes after midnight UTC."""
+    """``day`` is 0 for Monday, None forevery day; ``start`` and ``end`` are minutes after midnight UTC."""
 
     day: int | None
     start: int
     end: int
 
     def contains(self, moment: datetime) -> bool:
-        """Whether an aware moment in UTC lies inside; the whole last minute belongs to the window."""
+        """True if the UTC time is inside the window, which includes its whole last minute."""
         minute = moment.hour * 60 + moment.minute
         return (self.day is None or self.day == moment.weekday()) and self.start <= minute <= self.end
 
@@ -64,12 +64,12 @@ def parse_window(text: str) -> Window:
 
 
 def is_open(windows: Sequence[Window], moment: datetime) -> bool:
-    """Whether any window contains the moment; no windows at all means always open."""
+    """True if any window contains the time; no windows at all means always open."""
     return not windows or any(window.contains(moment) for window in windows)
 
 
 def next_opening(windows: Sequence[Window], moment: datetime) -> datetime:
-    """The moment itself while a window is open, else the earliest next start."""
+    """The time itself while a window is open, else the earliest next start."""
     return moment if is_open(windows, moment) else min(window.next_start(moment) for window in windows)
 
 

@@ -1,4 +1,4 @@
-"""What the children of a cluster shall look like: pure functions from (resource, configuration, facts) to manifests."""
+"""Desired state of a cluster's child objects: pure functions from resource, configuration and facts to manifests."""
 
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context, Credential

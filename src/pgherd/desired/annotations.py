@@ -23,7 +23,7 @@ def downscaler_annotations(ctx: Context) -> Annotations:
 
 
 def bad_downscaler_expressions(ctx: Context) -> tuple[str, ...]:
-    """Configured expressions that are no regular expressions. They match nothing; others count (spec objects Q6)."""
+    """Return the configured patterns that are invalid. They match nothing; the others still apply (spec objects Q6)."""
     return tuple(text for text in ctx.config.kubernetes.downscaler_annotations if _compiled(text) is None)
 
 

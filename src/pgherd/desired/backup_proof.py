@@ -1,8 +1,7 @@
-"""The CronJob that restores each new base backup to prove it (decision 15).
+"""The CronJob that verifies each new base backup by restoring it.
 
-Its pod is like a member's in all that leads to the archive: image, environment, account, Secrets. It has none of the
-labels by which services, budgets and Patroni find members, and a volume of its own, as large as theirs, that goes with
-it.
+Its pod accesses the archive with a member's image, environment, service account and Secrets. It lacks the labels by
+which Services, budgets and Patroni find members. It has an ephemeral volume of a member's size.
 """
 
 from __future__ import annotations
@@ -23,14 +22,13 @@ from pgherd.desired.pods.volumes import POSTGRES, Placement, pod_volumes
 #: Seconds for which a finished pod keeps its log, and its volume.
 _TTL = 3600
 _OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION"})
-"""With it the CronJob would change with every parameter."""
+"""Omitted, because the CronJob would otherwise change with every parameter."""
 _OF_ITS_OWN = frozenset({"emptyDir", "secret", "configMap", "projected"})
-"""Kinds of volumes that several pods can have: among them are the credentials of the archive. A claim may be mounted by
-the member alone."""
+"""Volume types that several pods can mount, including archive credentials. A claim may be exclusive to the member."""
 
 
 def is_proved(ctx: Context) -> bool:
-    """Whether the cluster's backups are restored to prove them."""
+    """True if the cluster's backups are restored to prove them."""
     enabled = ctx.postgresql.spec.enable_backup_proof
     return bool(ctx.config.enable_backup_proof if enabled is None else enabled)
 
@@ -43,7 +41,7 @@ def desired_proof_job(ctx: Context) -> Manifest | None:
     if not is_proved(ctx):
         return None
     labels, annotations = proof_labels(ctx), shared_pod_annotations(ctx)
-    # A try that failed is made again at the next time of the schedule, when there is something else to find.
+    # A failed attempt is retried at the next scheduled time, when the outcome may differ.
     job = {"backoffLimit": 0, "ttlSecondsAfterFinished": _TTL, "template": _pod_template(ctx)}
     return {
         "apiVersion": "batch/v1",
@@ -62,7 +60,7 @@ def desired_proof_job(ctx: Context) -> Manifest | None:
 
 def _pod_template(ctx: Context) -> Manifest:
     placements = [placement for placement in pod_volumes(ctx).placements if _is_shared(placement)]
-    # Without labels: by them the operator finds the claims of members.
+    # No labels, because the operator uses them to find the members' claims.
     volumes = {"pgdata": {"name": "pgdata", "ephemeral": {"volumeClaimTemplate": {"spec": claim_spec(ctx)}}}}
     volumes |= {placement.volume["name"]: placement.volume for placement in placements}
     metadata = {"namespace": ctx.namespace, "labels": proof_labels(ctx), "annotations": pod_annotations(ctx)}
@@ -86,7 +84,7 @@ def _is_shared(placement: Placement) -> bool:
 
 
 def _container(ctx: Context, mounts: list[Manifest]) -> Manifest:
-    """With a command of its own, so that an image that does not know it starts no further member instead."""
+    """Return the container. Its explicit command keeps an image without this program from starting another member."""
     spec = ctx.postgresql.spec
     return present(
         {

@@ -1,6 +1,6 @@
 """All children of a resource, in the order of creation.
 
-Each one may use what comes before it: the master Endpoints before its service (or Kubernetes would make them),
+Each one may use what comes before it: the master Endpoints before its service (or Kubernetes would create them),
 Secrets before the pods that read them, the database before what connects to it.
 """
 

@@ -1,7 +1,8 @@
-"""All that a builder of manifests may know: the resource, the configuration, and a few facts from the cluster.
+"""Input of the manifest builders: the resource, the configuration and a few observed facts.
 
 Everything is frozen and complete before the first builder runs, so the same context always gives the same manifests.
-Builders read no object, draw no password and compare nothing with what exists: the observer and the planner do that.
+Builders read no object, generate no password and compare nothing with what exists: the observer and the planner do
+that.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, kw_only=True)
 class NextLogin:
-    """What a rotation that is under way will put into the Secret, once the database lets it in."""
+    """Credentials that a rotation writes to the Secret once the database accepts them."""
 
     username: str
     password: Secret
@@ -32,10 +33,10 @@ class NextLogin:
 
 @dataclass(frozen=True, kw_only=True)
 class Credential:
-    """What the Secret of a role holds. ``username`` differs from the role after a rotation (spec objects 8.4).
+    """Content of a role's Secret. ``username`` differs from the role after a rotation (spec objects 8.4).
 
     ``next_rotation``: None where the Secret has no such key. ``rotated``: when pgherd rotated it last, as written on
-    the Secret. ``stored``: false when the password was drawn for a Secret that does not exist yet.
+    the Secret. ``stored``: false when the password was generated for a Secret that does not exist yet.
     """
 
     username: str
@@ -51,14 +52,14 @@ class Context:
     """Input of every builder.
 
     ``credentials``
-        role name → content of its Secret, read from the live Secret or drawn for a new one; the roles that need one
+        role name → content of its Secret, read from the live Secret or generated for a new one; the roles that need one
         are listed by :func:`pgherd.desired.databases.secrets.role_secrets`.
     ``unusable_secrets``
         role name → what is wrong with its Secret; these roles have no credential.
     ``infrastructure_roles``
         by role name; each has a password (spec api 4.3). ``infrastructure_roles_unread`` says why there may be more.
     ``teams``
-        who is in which team, as far as it is known.
+        known team memberships.
     ``pod_secret_keys``, ``pod_configmap``
         keys of the Secret ``pod_environment_secret`` in the namespace of the cluster, and data of the ConfigMap
         ``pod_environment_configmap``; ``None`` = there is no such object, ``Unknown`` = it may not be read.
@@ -67,34 +68,34 @@ class Context:
     ``pod_version``
         ``PGVERSION`` of the pods that exist, which stays (:mod:`pgherd.desired.version`); empty for a new cluster.
     ``server_version``
-        major version of the data, as a running server says it; empty while none says it.
+        major version of the data, as reported by a running server; empty if unknown.
     ``statefulset_exists``
         or pods whose StatefulSet is being replaced. Switched-off init containers and sidecars only prevent the creation
         of a new cluster (spec objects 4.1).
     ``taken_over``
-        another operator made the cluster; see :mod:`pgherd.desired.pods.security`.
+        another operator created the cluster; see :mod:`pgherd.desired.pods.security`.
     ``is_look``
-        the cluster goes by itself, and its volumes are made with that mark (:mod:`pgherd.facts.looks`).
+        the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.looks`).
     ``operator_namespace``
         where the operator's pods are; empty while it runs in none.
     ``sidecar_services``
-        services of poolers that lead to PgBouncer in the database pods at present.
+        pooler Services that currently select the PgBouncer sidecars.
     ``event_streams_installed``
         the CRD ``fabriceventstreams.zalando.org`` exists; without it streams are left alone (spec objects 13).
     ``stream_slots_left``
         an earlier manifest had streams, and their slots are not known to be gone.
     ``declared``
-        what earlier manifests named, so that what left the manifest can be told from what people made.
+        objects that earlier manifests declared, to tell removed ones from those created by hand.
     ``source_address``
-        of the Service that ``spec.standby`` names; empty for a source elsewhere.
+        address of the Service that ``spec.standby`` names; empty for a source elsewhere.
     ``clone_secret``
         name of the Secret with which a clone reads its source; empty for the name that the template gives.
     ``has_former_backup_job``
         the CronJob of logical backups has a name without a hash, and keeps it.
     ``patroni_version``
-        the oldest of the members; empty while no member has said it.
+        the oldest version among the members; empty if unknown.
     ``held_parameters``
-        faults of parameters with which PostgreSQL would not start; ``postgresql`` has their present values.
+        errors of parameters with which PostgreSQL would not start; ``postgresql`` has their current values.
     ``stream_names``
         application id → name of the live FabricEventStream, which keeps its name.
     """
@@ -166,7 +167,7 @@ class Context:
         return self.postgresql.is_standby
 
     def exempt(self, annotation_key: str | None) -> bool:
-        """Whether the resource carries the annotation that an ``ignore_*_limits_annotation_key`` names, as ``true``."""
+        """True if the resource carries the annotation that an ``ignore_*_limits_annotation_key`` names, as ``true``."""
         return bool(annotation_key) and self.annotations.get(annotation_key or "") == "true"
 
     def required(self, path: str, subject: str, value: T | Unknown | None, missing: str, cure: str) -> T:

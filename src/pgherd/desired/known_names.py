@@ -1,7 +1,6 @@
-"""Names under which children of a cluster may exist, by kind: for whoever may read objects and not list them.
+"""Possible names of a cluster's children, for callers that may get objects but not list them.
 
-Missing are kinds whose names are not known beforehand (pods and claims are numbered), and Secrets of roles that left
-the manifest.
+Numbered objects (pods and claims) and the Secrets of removed roles are not included.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ def base_labels(ctx: Context) -> Labels:
 
 
 def full_labels(ctx: Context) -> Labels:
-    """``FULL``: what most objects carry. ``team`` is always there, also when it is empty."""
+    """``FULL``: the labels of most objects. ``team`` is set even if it is empty."""
     inherited = {key: ctx.labels[key] for key in ctx.config.kubernetes.inherited_labels if key in ctx.labels}
     return {**base_labels(ctx), "team": ctx.team, **inherited}
 
@@ -47,7 +47,7 @@ def backup_labels(ctx: Context) -> Labels:
 
 
 def proof_labels(ctx: Context) -> Labels:
-    """Of the job that proves backups, and of its pods: no member's."""
+    """Labels of the backup verification job and its pods, distinct from those of members."""
     return {**full_labels(ctx), "application": "pgherd-backup-proof"}
 
 

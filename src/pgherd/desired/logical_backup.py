@@ -58,7 +58,7 @@ def desired_backup_job(ctx: Context) -> Manifest | None:
 
 
 def _annotations(ctx: Context) -> dict[str, str]:
-    """Of CronJob and job template: the IAM role is there only beside other pod annotations (spec objects Q7)."""
+    """CronJob and job annotations. The IAM role is set only with other pod annotations (spec objects Q7)."""
     annotations = shared_pod_annotations(ctx)
     return {**annotations, **iam_annotation(ctx)} if custom_pod_annotations(ctx) else annotations
 
@@ -82,7 +82,9 @@ def _pod_template(ctx: Context) -> Manifest:
 
 
 def _affinity(ctx: Context) -> Manifest:
-    """Beside other backup pods, as in the reference (spec objects Q27); the manifest's node affinity does not count."""
+    """Prefer nodes with other backup pods and ignore the manifest's node affinity, for compatibility (spec objects
+    Q27).
+    """
     term = {"labelSelector": {"matchLabels": backup_labels(ctx)}, "topologyKey": "kubernetes.io/hostname"}
     beside = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}
     return present({"nodeAffinity": node_affinity(ctx, with_manifest=False), "podAffinity": beside})
@@ -136,7 +138,7 @@ def _retention(ctx: Context) -> str:
 
 
 def _retention_elsewhere(ctx: Context) -> Environment:
-    """The reference gives it to jobs that store in S3 only; so others have it where there is one."""
+    """Pass a configured retention to providers other than S3. The Zalando operator passes it only to S3."""
     return [variable("LOGICAL_BACKUP_S3_RETENTION_TIME", value)] if (value := _retention(ctx)) else []
 
 
@@ -180,7 +182,7 @@ _PROVIDERS = {"s3": _s3, "gcs": _gcs, "az": _azure}
 
 
 def _from_secret(ctx: Context) -> Environment:
-    """Sorted by key: the reference's order is random."""
+    """Sorted by key: the Zalando operator's order is random."""
     secret = ctx.config.logical_backup.logical_backup_cronjob_environment_secret
     if not secret:
         return []

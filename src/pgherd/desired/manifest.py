@@ -1,4 +1,4 @@
-"""What a builder returns: a plain dict that reads like the YAML of the object.
+"""The result of a builder: a plain dict that reads like the YAML of the object.
 
 Rules that all builders follow:
 
@@ -6,7 +6,7 @@ Rules that all builders follow:
   exactly the fields that have a content;
 * no annotation or label of our own: the apply step adds those;
 * a password stays inside :class:`~pgherd.facts.secret.Secret`, also here: below ``data`` of a Secret such a value is a
-  ``Secret`` object holding the base64 text. Whoever sends the manifest reveals it (:func:`revealed`), nobody else.
+  ``Secret`` object holding the base64 text. It is revealed only for sending (:func:`revealed`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Names of the child objects (spec objects 1.1). They never change: clients, archives and volumes hang on them."""
+"""Names of the child objects (spec objects 1.1). They never change: clients, archives and volumes depend on them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CRONJOB_NAME_LIMIT = 52
 
 
 class ServiceRole(StrEnum):
-    """The two roles of a member, in the words of the labels."""
+    """The two roles of a member, as label values."""
 
     MASTER = "master"
     REPLICA = "replica"
@@ -72,23 +72,23 @@ def pooler_auth_secret(ctx: Context, role: ServiceRole) -> str:
 
 
 def certificate_secret(cluster: str) -> str:
-    """Of the certificate that pgherd makes."""
+    """Name of the Secret with the certificate that pgherd issues."""
     return f"{cluster}-certificate"
 
 
 def authority_secret(cluster: str) -> str:
-    """Of the authority that signs it."""
+    """Name of the Secret with the cluster's certificate authority."""
     return f"{cluster}-authority"
 
 
 def backup_job_name(ctx: Context) -> str:
-    """Name of the CronJob of logical backups. One that exists under its former name keeps it."""
+    """Name of the CronJob of logical backups. One that exists under its previous name keeps it."""
     names = backup_job_names(ctx.name, ctx.config)
     return names[-1] if ctx.has_former_backup_job else names[0]
 
 
 def backup_job_names(cluster: str, config: OperatorConfiguration) -> tuple[str, str]:
-    """The name of a new CronJob, and the former one, which clusters with long names could share."""
+    """The name of a new CronJob, and the previous one, which clusters with long names could share."""
     name = f"{config.logical_backup.logical_backup_job_prefix}{cluster}"
     former = name[:_CRONJOB_NAME_LIMIT].rstrip("-")
     if former == name:
@@ -104,5 +104,5 @@ def proof_job_name(cluster: str) -> str:
 
 
 def _digest(cluster: str) -> str:
-    """Ends a name that had to be cut, so that no two clusters share one."""
+    """Return the suffix that keeps truncated names unique."""
     return hashlib.sha256(cluster.encode()).hexdigest()[:8]

@@ -1,8 +1,8 @@
 """Objects of features that are switched off, to be deleted where they exist.
 
-The planner looks for them by name. So they also go when the feature was switched off while no operator ran (spec
-objects Q22). The Secret of the poolers' database role goes with the last pooler, as with the reference (spec objects
-9.6); a pooler that comes back gets another password. Secrets of other roles stay.
+The planner finds them by name, so they are deleted even if the feature was disabled while no operator ran (spec objects
+Q22). The Secret of the pooler role is deleted with the last pooler, as in the Zalando operator (spec objects 9.6), so a
+later pooler gets a new password. Secrets of other roles are kept.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from pgherd.desired.poolers.needs import pooler_user, poolers, runs_beside_postg
 
 @dataclass(frozen=True)
 class Obsolete:
-    """One object in the namespace of the resource. ``labels`` tell ours from a stranger's of the same name."""
+    """One object in the namespace of the resource. ``labels`` tell ours from an unrelated object of the same name."""
 
     kind: str
     name: str
@@ -34,7 +34,7 @@ class Obsolete:
 
 
 def obsolete_children(ctx: Context) -> tuple[Obsolete, ...]:
-    """Return the objects in the order of deletion: what connects to something goes before it."""
+    """Return the objects in the order of deletion: dependents first."""
     pooler_roles = poolers(ctx)
     pooler_labels = {**base_labels(ctx), "application": "db-connection-pooler"}
     obsolete = [

@@ -25,7 +25,7 @@ def owner_references(ctx: Context) -> list[Manifest]:
 def child_metadata(
     ctx: Context, name: str, *, labels: dict[str, str] | None = None, annotations: dict[str, str] | None = None
 ) -> Manifest:
-    """Metadata of an object in the namespace of the resource that goes when the resource goes."""
+    """Return the metadata of an object that is in the resource's namespace and is deleted with it."""
     return present(
         {
             "name": name,

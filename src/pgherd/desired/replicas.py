@@ -6,9 +6,9 @@ from pgherd.desired.context import Context
 
 
 def replica_count(ctx: Context) -> int:
-    """Return the number asked for, moved into the configured bounds. The minimum wins when the bounds contradict.
+    """Return the requested count, clamped to the configured bounds. The minimum wins when the bounds contradict.
 
-    A cluster that sleeps has none, whatever the bounds are.
+    A hibernated cluster has no members, regardless of the bounds.
     """
     if ctx.postgresql.spec.hibernated:
         return 0

@@ -1,8 +1,7 @@
-"""Certificates that pgherd makes for clusters whose manifest names none.
+"""Certificates that pgherd issues for clusters without their own.
 
-An authority of its own signs the certificate of each cluster, and stays when that one is renewed: who trusts ``ca.crt``
-of the Secret once can recognise the database for years. Only the operator reads the authority's key; pods get the
-Secret of the certificate, exactly as they would get one of ``spec.tls``.
+Each cluster has a certificate authority that outlives renewals, so clients can trust ``ca.crt`` for years. Only the
+operator reads the authority's key. Pods mount the certificate's Secret as they would one from ``spec.tls``.
 """
 
 from __future__ import annotations
@@ -21,13 +20,13 @@ from pgherd.facts.certificates import AUTHORITIES
 
 
 def makes_certificate(postgresql: Postgresql, config: OperatorConfiguration) -> bool:
-    """Whether pgherd makes the certificate. A section ``tls``, also an empty one, is a person's decision."""
+    """True if pgherd issues the certificate. Any ``tls`` section, even an empty one, turns this off."""
     own = postgresql.spec.enable_server_certificate
     return postgresql.spec.tls is None and (config.enable_server_certificates if own is None else own)
 
 
 def server_tls(postgresql: Postgresql, config: OperatorConfiguration) -> Tls | None:
-    """The section of the manifest, else the one that stands for the certificate that pgherd makes."""
+    """Return the manifest's ``tls`` section, or an equivalent one for the issued certificate."""
     if not makes_certificate(postgresql, config):
         return postgresql.spec.tls
     return Tls(secretName=certificate_secret(postgresql.metadata.name), caFile=AUTHORITIES)
@@ -43,12 +42,12 @@ def certificate_hosts(ctx: Context) -> tuple[str, ...]:
 
 
 def desired_certificate_secret(ctx: Context) -> Manifest:
-    """Without its content, which is drawn when it is made."""
+    """Return the certificate's Secret without data, which is generated on creation."""
     return _secret(ctx, certificate_secret(ctx.name), "kubernetes.io/tls")
 
 
 def desired_authority_secret(ctx: Context) -> Manifest:
-    """Without its content."""
+    """Return the authority's Secret without data."""
     return _secret(ctx, authority_secret(ctx.name), "kubernetes.io/tls")
 
 

@@ -1,6 +1,6 @@
 """Fields of a manifest that this release accepts and does not act upon yet.
 
-A person must never believe that something happens which does not: every field set in a manifest is either handled, or
+Nothing is ignored silently: every field set in a manifest is either handled, or
 belongs to a gap (:mod:`pgherd.api.reference.support`) and is reported in a condition, by ``pgherd validate`` and
 ``pgherd plan``. The list shrinks as pgherd grows; it never holds a field whose objects are built but would be wrong.
 """

@@ -1,9 +1,8 @@
-"""Which major version the pods are told, and whether the manifest asks for a higher one (spec objects 4.4).
+"""The major version passed to pods, and the upgrade target (spec objects 4.4).
 
-Invariant: the version of a cluster is that of its data, which only a running server and the data folder know.
-``PGVERSION`` says what a new cluster begins with. For one that exists it is neither the truth nor a wish: it stays as
-it is until an upgrade has changed the data, so that a changed manifest makes no pod anew
-(:func:`pgherd.plan.context.build_context`).
+Invariant: a cluster's version is that of its data, known only from a running server or the data directory.
+``PGVERSION`` sets the version of a new cluster. In an existing cluster it changes only after an upgrade, so editing the
+manifest recreates no pods (:func:`pgherd.plan.context.build_context`).
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ def desired_version(ctx: Context) -> str:
 
 
 def upgrade_target(ctx: Context) -> str:
-    """Return the version that is wanted in the end.
+    """Return the version that the cluster should eventually run.
 
     In upgrade mode ``full`` a manifest below the minimum means the target.
     """
@@ -33,7 +32,7 @@ def upgrade_target(ctx: Context) -> str:
 
 
 def raised_version(ctx: Context) -> tuple[str, str] | None:
-    """Return the server's version and the higher one that is wanted; None while none is, or no server answers."""
+    """Return the server's version and the higher one that is desired; None while none is, or no server answers."""
     target = upgrade_target(ctx)
     if not ctx.server_version or int(target) <= int(ctx.server_version):
         return None
@@ -41,15 +40,15 @@ def raised_version(ctx: Context) -> tuple[str, str] | None:
 
 
 def may_upgrade(ctx: Context) -> bool:
-    """Whether the configuration lets the operator upgrade clusters of this team (spec lifecycle 6.3)."""
+    """True if the configuration lets the operator upgrade clusters of this team (spec lifecycle 6.3)."""
     upgrade = ctx.config.major_version_upgrade
     return upgrade.major_version_upgrade_mode != "off" or ctx.team in upgrade.major_version_upgrade_team_allow_list
 
 
 def windows(ctx: Context) -> tuple[Window, ...]:
-    """Return the maintenance windows that count: the manifest's, else the configuration's; none when switched off.
+    """Return the maintenance windows that apply: the manifest's, else the configuration's; none when switched off.
 
-    One of the configuration that cannot be read is skipped, which is told with the configuration.
+    Invalid windows in the configuration are skipped here and reported when it is loaded.
     """
     if not ctx.config.enable_maintenance_windows:
         return ()

@@ -1,1 +1,1 @@
-"""Frozen types of what is: no I/O, no clock, no decision."""
+"""Immutable types for observed state. No I/O, clock or decisions."""

@@ -1,6 +1,6 @@
-"""What the members say about their cluster's archive, in Patroni's tag ``archive``.
+"""Archive status that members report in the Patroni tag ``archive``.
 
-Only pods of our image say it. Times are text as Kubernetes writes them, in UTC.
+Only pgherd's image reports it. Times are UTC strings in Kubernetes' format.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ TAG = "archive"
 
 @dataclass(frozen=True)
 class Archive:
-    """Empty text stands for what is not so, or not known."""
+    """Status of the archive. An empty string means unknown or not applicable."""
 
     since: str = ""
-    """The oldest moment that can be restored."""
+    """Earliest point in time that can be restored."""
     gaps: tuple[tuple[str, str], ...] = ()
     """The newest spans since then that cannot be restored."""
     off: bool = False
@@ -27,31 +27,31 @@ class Archive:
     backup: str = ""
     """When the newest base backup was finished."""
     progress: str = ""
-    """How far the base backup is that a member makes now."""
+    """Progress of the running base backup."""
     settings: str = ""
     """Which variables for backups cannot be used, and what is done instead."""
     unsaved: str = ""
-    """Why the last try to make one failed."""
+    """Error of the last failed base backup."""
     tried: str = ""
-    """When that was."""
+    """Time of that failure."""
     full_because: str = ""
-    """Why the newest one is full although an increment was due."""
+    """Reason why the newest backup is full although an incremental one was due."""
     wanted: bool = False
-    """A member knows that it has to make one now."""
+    """True if a member reports that a backup is due."""
     requests: frozenset[str] = frozenset()
     """Names of the requests that members are working on."""
     problem: str = ""
-    """Why WAL is not archived."""
+    """Reason why WAL is not archived."""
     failing: str = ""
-    """Since when."""
+    """Time since which archiving has failed."""
     full: str = ""
-    """When the volume of the primary will be full, if that goes on."""
+    """Predicted time at which the primary's volume fills up if archiving keeps failing."""
 
 
 def archive_of(members: Iterable[Member]) -> Archive | None:
-    """None when no member archives, or none has said anything yet.
+    """Combine the members' reports. Return None if there are none.
 
-    WAL is the leader's matter. A base backup may come from any member, which knows of it first.
+    WAL status comes from the leader. Backup status may come from any member, since any of them can take a backup.
     """
     tags = [(member.is_leader, member.tags.get(TAG)) for member in members]
     said = [(leads, tag) for leads, tag in tags if isinstance(tag, Mapping)]

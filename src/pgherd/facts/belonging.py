@@ -1,8 +1,7 @@
-"""Whose a Secret is that lies in another namespace than its cluster (spec lifecycle 4.13).
+"""Ownership of Secrets outside their cluster's namespace (spec lifecycle 4.13).
 
-Labels name a cluster by its bare name, and each namespace may have a cluster of that name. So such a Secret also
-carries an annotation with the whole name of its cluster. What names another cluster is never written or deleted; nor is
-deleted what names none.
+Labels hold only the cluster's name, which is not unique across namespaces, so an annotation holds the full name. A
+Secret that names another cluster is never written or deleted. One that names no cluster is never deleted.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What PostgreSQL's catalogues say: roles, databases, the server's version."""
+"""Roles, databases and the server version, as read from PostgreSQL's catalogs."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ROLE_FLAGS = ("SUPERUSER", "INHERIT", "CREATEROLE", "CREATEDB", "LOGIN", "REPLIC
 
 @dataclass(frozen=True)
 class Membership:
-    """Being a member of ``group``; ``admin`` allows to make others members."""
+    """Membership in ``group``; ``admin`` is the ADMIN option."""
 
     group: str
     admin: bool = False
@@ -38,20 +38,20 @@ class RoleFacts:
     settings: Mapping[str, str] = field(default_factory=dict)
     """Settings for all databases, text as stored."""
     owns_in: frozenset[str] = frozenset()
-    """Of a role that is to go: databases in which something belongs to it."""
+    """Databases in which the role owns objects. Read only for roles that will be dropped."""
     needed_in: frozenset[str] = frozenset()
-    """Of such a role: databases in which it has rights or default privileges of its own, which nobody can inherit."""
+    """Databases in which such a role has privileges or default privileges, which cannot be reassigned."""
 
     def is_member_of(self, group: str) -> bool:
         """Direct membership."""
         return any(membership.group == group for membership in self.member_of)
 
     def is_inside(self, group: str) -> bool:
-        """Membership, direct or through other roles: making ``group`` a member of this role would be a circle."""
+        """Membership, direct or through other roles: making ``group`` a member of this role would create a cycle."""
         return self.is_member_of(group) or group in self.inside
 
     def is_admin_of(self, group: str) -> bool:
-        """Direct membership with the right to pass it on."""
+        """Direct membership with the ADMIN option."""
         return any(membership.group == group and membership.admin for membership in self.member_of)
 
 
@@ -66,13 +66,13 @@ class DatabaseFacts:
 
     @property
     def is_entered(self) -> bool:
-        """Whether the operator may have something to do inside; the two templates of ``initdb`` stay as they are."""
+        """True if the operator may manage objects in this database. The two ``initdb`` templates are left alone."""
         return self.allows_connections and self.name not in ("template0", "template1")
 
 
 @dataclass(frozen=True)
 class Catalogs:
-    """One reading of the catalogues of a server that takes writes. ``roles`` holds only those that were asked for and
+    """One reading of the catalogs of a server that accepts writes. ``roles`` holds only those that were asked for and
     exist, and the rotated logins of these (``<role><YYMMDD>``)."""
 
     server_version: int
@@ -82,12 +82,11 @@ class Catalogs:
     contents: Mapping[str, Contents | Unknown] = field(default_factory=dict)
     """Database → what is inside; only what was asked for (:mod:`pgherd.facts.contents`)."""
     transaction_id_age: int | None = None
-    """Transactions since the oldest one that some row still names, in the database where they are most. Of the ids that
-    transactions share to lock rows (multixact) likewise, if that is more. At two billion PostgreSQL takes no writes."""
+    """Highest transaction ID or multixact age of any database. At two billion, PostgreSQL stops accepting writes."""
 
     @property
     def is_whole(self) -> bool:
-        """Whether every database that was to be entered let somebody in."""
+        """True if every required database could be read."""
         return not any(isinstance(found, Unknown) for found in self.contents.values())
 
     @property

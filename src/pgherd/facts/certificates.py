@@ -1,7 +1,4 @@
-"""Secrets with certificates that pgherd makes: their keys, and the marks that say when a new one is due.
-
-By what a database is recognised before it is told anything.
-"""
+"""Keys and renewal annotations of the certificates that pgherd issues, and the identity expected from a server."""
 
 from __future__ import annotations
 
@@ -16,14 +13,14 @@ RENEW_AFTER, HOSTS = "pgherd.io/renew-after", "pgherd.io/hosts"
 
 
 def due(annotations: Mapping[str, str], hosts: Sequence[str], now: datetime) -> str:
-    """Why a new certificate is needed; empty while the present one serves."""
+    """Return the reason for issuing a new certificate, or an empty string."""
     if annotations.get(HOSTS) != ",".join(hosts):
         return "it is for other names"
     renew_after = annotations.get(RENEW_AFTER, "")
     try:
-        return f"it is renewed since {renew_after}" if datetime.fromisoformat(renew_after) <= now else ""
+        return f"renewal has been due since {renew_after}" if datetime.fromisoformat(renew_after) <= now else ""
     except (ValueError, TypeError):
-        return "nothing says when it has to be renewed"
+        return "it has no renewal date"
 
 
 @dataclass(frozen=True)

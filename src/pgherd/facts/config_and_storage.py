@@ -1,4 +1,4 @@
-"""Views of what is kept: config maps, secrets, volume claims."""
+"""Views of ConfigMaps, Secrets, volumes and claims."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ EBS_DRIVER = "ebs.csi.aws.com"
 
 
 class ConfigMap(View, frozen=True, kw_only=True):
-    """``v1``: Patroni's state in its annotations, or a person's settings in ``data`` and files in ``binary_data``."""
+    """``v1``: Patroni's state in its annotations, or a user's settings in ``data`` and files in ``binary_data``."""
 
     data: dict[str, str] = {}
     binary_data: dict[str, str] = {}
@@ -29,7 +29,7 @@ class SecretObject(View, frozen=True, kw_only=True):
 
 
 class PersistentVolumeClaimSpec(Part, frozen=True, kw_only=True):
-    """``resources.requests.storage`` is the wanted size."""
+    """``resources.requests.storage`` is the desired size."""
 
     resources: dict[str, dict[str, str]] = {}
     storage_class_name: str = ""
@@ -37,12 +37,12 @@ class PersistentVolumeClaimSpec(Part, frozen=True, kw_only=True):
 
     @property
     def storage(self) -> str:
-        """Wanted size as a quantity."""
+        """Requested size as a quantity."""
         return self.resources.get("requests", {}).get("storage", "")
 
 
 class PersistentVolumeClaimStatus(Part, frozen=True, kw_only=True):
-    """``capacity`` is what the volume has; ``allocated_resource_statuses`` say how far a growth is."""
+    """``capacity`` is what the volume has; ``allocated_resource_statuses`` reports the progress of a resize."""
 
     capacity: dict[str, str] = {}
     allocated_resource_statuses: dict[str, str] = {}
@@ -56,12 +56,12 @@ class PersistentVolumeClaim(View, frozen=True, kw_only=True):
 
     @property
     def capacity(self) -> str:
-        """Present size of the volume as a quantity; the wanted one while no volume is bound."""
+        """Current size of the volume as a quantity; the desired one while no volume is bound."""
         return self.status.capacity.get("storage") or self.spec.storage
 
     @property
     def cannot_grow(self) -> bool:
-        """Whether Kubernetes gave up, for example because a quota refuses the size."""
+        """True if Kubernetes gave up, for example because a quota refuses the size."""
         return self.status.allocated_resource_statuses.get("storage", "").endswith("Infeasible")
 
 
@@ -79,7 +79,7 @@ class EbsSource(Part, frozen=True, kw_only=True):
 
 
 class PersistentVolumeSpec(Part, frozen=True, kw_only=True):
-    """Of all sources only those of AWS are told apart."""
+    """Volume source. Only AWS sources are decoded."""
 
     csi: CsiSource = CsiSource()
     aws_elastic_block_store: EbsSource = EbsSource()
@@ -92,7 +92,7 @@ class PersistentVolume(View, frozen=True, kw_only=True):
 
     @property
     def ebs_id(self) -> str:
-        """The volume's id at AWS, as ``vol-0a1b``; empty for a volume of somebody else."""
+        """The volume's id at AWS, as ``vol-0a1b``; empty for other providers."""
         csi = self.spec.csi
         handle = csi.volume_handle if csi.driver == EBS_DRIVER else self.spec.aws_elastic_block_store.volume_id
         return handle.rpartition("/")[2]

@@ -1,4 +1,4 @@
-"""What one database holds of the things that the operator keeps there. The catalogues of a cluster do not show it."""
+"""Observed objects that the operator manages inside one database. The shared catalogs do not show them."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ class FunctionFacts:
     signature: str
     """Arguments with their modes, and the result."""
     trusted: bool
-    """A superuser owns it: nobody else can put another body into it."""
+    """True if a superuser owns it, so no other role can replace its body."""
     public: bool
-    """Everybody may call it."""
+    """True if PUBLIC may execute it."""
     callable: bool
     """The pooler's role was granted the right to call it."""
 
@@ -33,8 +33,7 @@ class FunctionFacts:
 class LookupFacts:
     """``schema`` is None where there is none, else whether the pooler's role may use it.
 
-    ``intruders``: who else than superusers owns the schema or may create in it. Such a role could put a function of its
-    own in the place of the operator's.
+    ``intruders`` are non-superusers that own the schema or may create objects in it. They could replace the function.
     """
 
     schema: bool | None = None
@@ -52,9 +51,9 @@ class PublicationFacts:
 
 @dataclass(frozen=True)
 class Contents:
-    """One reading of one database. ``lookup`` and ``schemas`` are None when nobody asked for them.
+    """One reading of one database. ``lookup`` and ``schemas`` are None unless requested.
 
-    ``publications`` are those of change data capture only: what people publish is none of our business. ``missing``:
+    ``publications`` are those of change data capture only. ``missing``:
     tables (schema, table) that are to be published and do not exist.
     """
 

@@ -1,4 +1,4 @@
-"""What a member says about its data volume, in Patroni's tag ``volume``. Only members of our image say it."""
+"""Disk usage that a member reports in the Patroni tag ``volume``. Only pgherd's image reports it."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ class DataVolume:
     size: int
     used: int
     full: str = ""
-    """When nothing will be left if it goes on like this (UTC); empty when that is days away or not known."""
+    """Predicted time (UTC) at which the volume fills up; empty if that is days away or unknown."""
     read_only: bool = False
-    """So little is left that the member takes no writes while it leads."""
+    """True if space is so low that the member refuses writes as primary."""
 
 
 def data_volume(member: Member | None) -> DataVolume | None:
-    """None when the member does not say it."""
+    """Return the member's disk usage, or None if it reports none."""
     said = member.tags.get(TAG) if member is not None else None
     if not isinstance(said, Mapping):
         return None

@@ -1,4 +1,4 @@
-"""What manifests of this cluster have named so far: the record that tells a removed role from a role of a person."""
+"""Record of the objects that a cluster's manifests have declared. It tells removed roles from those created by hand."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class Grant:
     """One privilege of one role.
 
     ``schema`` is empty for one on the database, ``name`` for one on the schema. Otherwise ``name`` is a table, or
-    :data:`ALL_TABLES`, which also means those of later; ``kind`` is tables or sequences.
+    :data:`ALL_TABLES`, which includes future tables; ``kind`` is tables or sequences.
     """
 
     database: str
@@ -31,11 +31,11 @@ class Grant:
 
 @dataclass(frozen=True)
 class GrantFacts:
-    """How much of a grant is there.
+    """Extent to which a grant is in effect.
 
-    ``objects``: how many databases, schemas or tables it is about now; ``held``: on how many of them the role has the
-    privilege. ``creators``: who owns the schema or something in it; ``shared``: those whose new tables the role gets it
-    on by default.
+    ``objects`` counts the databases, schemas or tables that it covers, and ``held`` those on which the role has the
+    privilege. ``creators`` own the schema or objects in it. ``shared`` are the creators whose default privileges
+    include the grant.
     """
 
     objects: int
@@ -46,9 +46,9 @@ class GrantFacts:
 
 @dataclass(frozen=True)
 class Declared:
-    """``roles`` and ``databases`` are recorded only while something is to happen when they leave the manifest.
+    """Declared objects. ``roles`` and ``databases`` are recorded only if a removal policy applies to them.
 
-    ``closed`` are databases that the operator lets nobody into any more.
+    ``closed`` lists the databases for which the operator has disabled connections.
     """
 
     roles: frozenset[str] = frozenset()
@@ -61,4 +61,4 @@ class Declared:
 
 
 NOTHING_DECLARED = Declared()
-"""Of a cluster whose manifests never listed a privilege or asked for a removal."""
+"""Record of a cluster whose manifests never listed a privilege or asked for a removal."""

@@ -1,4 +1,4 @@
-"""An object as JSON or as a plain manifest → its view, and the way back."""
+"""Conversion between JSON, plain manifests and views."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _to_wire(value: Any) -> Any:
 
 
 def plain(manifest: Any) -> Any:
-    """What is sent: the manifest as plain JSON values, Secrets revealed. Never kept, never logged."""
+    """Return the manifest as plain JSON with Secrets revealed, for sending. Never store or log the result."""
     return msgspec.to_builtins(manifest, enc_hook=_to_wire)
 
 

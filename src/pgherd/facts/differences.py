@@ -1,4 +1,4 @@
-"""Two versions of an object → the fields that differ, one line each, without secrets and without the server's own."""
+"""Field-by-field differences between two versions of an object, without secrets or server-managed fields."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from pgherd.fields.paths import SENSITIVE, path_of
 
 SERVERS_OWN = ("managedFields", "resourceVersion", "generation", "creationTimestamp", "uid", "selfLink")
 LONGEST = 100
-"""Characters of a value; more is cut, the path says where to look."""
+"""Values are truncated to this many characters."""
 
 _SECRET_WORDS = ("password", "secret_access_key", "token", "credential")
 
 
 @dataclass(frozen=True)
 class Difference:
-    """One field. Values are JSON without secrets; ``old`` is empty for a new field, ``new`` for one that went."""
+    """One field. Values are JSON without secrets; ``old`` is empty for a new field, ``new`` for a removed one."""
 
     path: str
     old: str = ""
@@ -33,12 +33,12 @@ class Difference:
 
 
 def compare(kind: str, before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple[Difference, ...]:
-    """All fields that differ, in the order of the former object, new ones last."""
+    """All fields that differ, in the order of the previous object, new ones last."""
     return tuple(_differ(_tidy(before), _tidy(after), (), kind == "Secret"))
 
 
 def differences(kind: str, before: Mapping[str, Any], after: Mapping[str, Any]) -> list[str]:
-    """The same, one line each."""
+    """Return the differences as one line each."""
     return [str(difference) for difference in compare(kind, before, after)]
 
 

@@ -1,14 +1,14 @@
-"""Is a child as we want it? Answered from the cache alone, with two digests.
+"""Detects whether a child object is up to date, using only the cache and two digests.
 
 *Intent*: a digest of the manifest that we would apply, which the same apply writes as annotation ``pgherd.io/applied``.
-*Ownership*: server-side apply records which fields each manager owns (``managedFields``). If anybody else changes a
-field of ours, the API server takes it out of our entry. So a child is as we want it when
+*Ownership*: server-side apply records which fields each manager owns (``managedFields``). If another manager changes a
+field of ours, the API server takes it out of our entry. So a child is up to date when
 
-1. its annotation is the digest of the manifest of today, and
+1. its annotation is the digest of the current manifest, and
 2. our entry (manager ``pgherd``, operation ``Apply``) owns exactly the fields that the manifest has.
 
 Nothing is remembered: an edit made while the operator was down shows at its start, and defaults of the server need no
-knowledge here. What does not show are *additions* beside our fields; where those matter, the caller compares.
+knowledge here. Fields *added* by others are not detected; where those matter, the caller compares.
 
 The field set of a manifest follows from the published list types and map keys (:mod:`pgherd.facts.list_types`) by the
 rules of structured-merge-diff, the library the API server uses (``typed/tofieldset.go``):
@@ -16,10 +16,10 @@ rules of structured-merge-diff, the library the API server uses (``typed/tofield
 * maps are entered; atomic maps (selectors, references), empty maps and nulls are owned as a whole;
 * items of lists with keys are owned one by one, each under its keys, an absent key having its default (``protocol``);
 * items of sets are owned by value; all other lists as a whole; an empty list with keys owns nothing;
-* the name, namespace, kind and version of the object belong to nobody.
+* the name, namespace, kind and version of the object have no owner.
 
 A digest is BLAKE2b, 16 bytes. It is a comparison, not a proof against an adversary; values of Secrets are left out of
-the intent (who may not read a Secret shall not be able to guess at it) and compared as such by the caller.
+the intent (so that they cannot be guessed from the digest) and compared as such by the caller.
 """
 
 from __future__ import annotations
@@ -38,11 +38,12 @@ from pgherd.facts.secret import Secret
 MANAGER = "pgherd"
 APPLIED = "pgherd.io/applied"
 REFERENCE_MANAGERS = frozenset({"postgres-operator"})
-"""Field managers of the reference operator: the name of its binary, as client-go sets it."""
+"""Field managers of the Zalando operator: the name of its binary, as client-go sets it."""
 
 CREATED = b"created whole"
-"""In the place of an ownership: our create made the object, with its intent, and nobody has written to it since. For
-kinds that may be created and not applied (spec deployment 2.4), and for Secrets, whose content no apply holds."""
+"""Ownership value of an object that pgherd created and that has not been written since. Used for kinds that may be
+created but not applied (spec deployment 2.4), and for Secrets, whose data is never applied.
+"""
 
 LEARNED_AT_MOST = 5_000
 
@@ -63,7 +64,7 @@ class _Entry(msgspec.Struct, rename="camel"):
 
 
 class Owned(msgspec.Struct, frozen=True):
-    """What ``managedFields`` say: the digest of our own entry (empty: none), and who else wrote by plain update."""
+    """Summary of ``managedFields``: our entry's digest (empty if none) and the managers that used plain updates."""
 
     digest: bytes = b""
     updated_by: tuple[str, ...] = ()

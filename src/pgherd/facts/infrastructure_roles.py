@@ -1,4 +1,4 @@
-"""Roles that the operator's configuration defines for every cluster (spec api 4.3)."""
+"""Roles that the operator's configuration defines forevery cluster (spec api 4.3)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pgherd.facts.secret import Secret
 
 @dataclass(frozen=True, kw_only=True)
 class InfrastructureRole:
-    """One role with its password. ``flags`` are as written, in any letter case; ``admin`` may pass the role on."""
+    """One role with its password. ``flags`` are as written, in any letter case; ``admin`` may grant the role."""
 
     password: Secret = field(repr=False)
     flags: tuple[str, ...] = ()

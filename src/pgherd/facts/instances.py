@@ -14,13 +14,13 @@ from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
 from pgherd.facts.unknown import Unknown
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
-"""Pod annotation; ``"true"`` is the durable wish that the pod be recreated (spec lifecycle 3.2). People set it too."""
+"""Pod annotation; ``"true"`` requests that the pod be recreated (spec lifecycle 3.2). People set it too."""
 
 ROLLING_UPDATE_REASON = "pgherd.io/rolling-update-reason"
 """Pod annotation beside the flag: why pgherd set it."""
 
 TEMPLATE_DIGEST = "pgherd.io/template"
-"""Pod annotation with the digest of the template parts that only a new pod can take over."""
+"""Pod annotation with the digest of the template parts whose change requires a new pod."""
 
 PATRONI_STATUS = "status"
 """Pod annotation in which Patroni keeps all that the other members know of this one."""
@@ -29,12 +29,13 @@ START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
 WRITTEN_BY_OTHERS = frozenset({ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS})
-"""No manifest and no configuration may give these to pods. A status that is written over cuts replicas off from their
-primary; a flag that comes with every pod makes each one anew, and the next one, for ever."""
+"""Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a
+flag in the template would recreate pods forever.
+"""
 
 
 _VERSION = re.compile(r'"version": ?"(\d+)\.(\d+)\.(\d+)')
-"""Patroni's, in what a member writes on its pod."""
+"""Matches the Patroni version in a pod's status annotation."""
 
 
 @dataclass(frozen=True)
@@ -61,18 +62,18 @@ class Instance:
     annotations: Mapping[str, str] = field(default_factory=dict)
     member: Member | None = None
     status: MemberStatus | None = None
-    """What its own Patroni says; None when that does not answer."""
+    """Response of its own Patroni; None if that is unreachable."""
     lost: bool = False
-    """Its node is not heard any more: nobody knows whether it runs, unless it is the leader, whose lock expires."""
+    """True if its node is unreachable. Its state is then unknown, except that a leader's lock expires."""
     trouble: str = ""
-    """Why a container does not run, in Kubernetes' words (``ImagePullBackOff: …``); empty when all run."""
+    """Reason why a container does not run, in Kubernetes' words (``ImagePullBackOff: …``); empty when all run."""
 
     last_words: str = ""
-    """Why the container of PostgreSQL ended before its last restart, as its program says; empty if it does not."""
+    """Termination message of the previous PostgreSQL container; empty if there is none."""
 
     @property
     def start_failure(self) -> str:
-        """Why its PostgreSQL does not start, as far as the member or the container before this one says it."""
+        """Reason why PostgreSQL does not start, from the member or the previous container."""
         if self.member is not None and self.member.start_failure:
             return f"{START_FAILURE}: {self.member.start_failure}"
         is_down = self.member is None or self.member.state in DOWN_STATES
@@ -96,13 +97,15 @@ class Instance:
 
     @property
     def leads_for_sure(self) -> bool:
-        """A healthy leader that has answered at this look itself. For half a minute Patroni and Kubernetes call one
-        healthy whose node has lost its power."""
+        """True for a healthy leader that responded during this observation.
+
+        After a node loses power, Patroni and Kubernetes still report its leader as healthy for half a minute.
+        """
         return self.is_leader and self.is_healthy and self.status is not None
 
     @property
     def server_version(self) -> str:
-        """Major version of the running server; empty when it does not say."""
+        """Major version of the running server; empty if unknown."""
         number = self.status.server_version if self.status is not None else 0
         return str(number // 10000) if isinstance(number, int) and number else ""
 
@@ -113,7 +116,7 @@ class Instance:
 
     @property
     def streams(self) -> bool:
-        """Whether this replica receives WAL.
+        """True if this replica receives WAL.
 
         A new replica waits for its slot for some seconds and is ``running`` meanwhile. Since 3.0.4 Patroni says
         ``streaming`` (or ``in archive recovery``) of a replica that follows (spec lifecycle W-11); an older one says
@@ -125,7 +128,7 @@ class Instance:
         return version is not None and tuple(map(int, version.groups())) < (3, 0, 4)
 
     def follows(self, timeline: int | Unknown, max_lag: int) -> bool:
-        """Whether this healthy replica is on the leader's timeline and at most ``max_lag`` bytes behind."""
+        """True if this healthy replica is on the leader's timeline and at most ``max_lag`` bytes behind."""
         member = self.member
         return (
             self.is_healthy

@@ -1,11 +1,10 @@
-"""Nodes that are about to go away, as far as Kubernetes says so before it happens, and those that went.
+"""Nodes that are draining or lost.
 
-A cordon (`kubectl cordon`, the first act of a drain, of a node pool's upgrade and of an autoscaler) makes a node
-unschedulable: the reference takes that for the beginning of its end (spec lifecycle 8.5), and so do we, unless the node
-bears all of the labels that an administrator named (option `node_readiness_label`) or is labelled `master=true`.
+Drains, node pool upgrades and autoscalers all start by cordoning a node. As in the Zalando operator (spec lifecycle
+8.5), a cordoned node counts as draining unless it has all labels of `node_readiness_label` or the label `master=true`.
 
-A node whose kubelet is not heard any more (its condition Ready is not True) is lost: what Kubernetes and Patroni say of
-the pods there was true once. Patroni keeps its members in annotations of their pods, which do not expire.
+A node is lost if its Ready condition is not True. The reported state of its pods is then stale, because Patroni stores
+member status in pod annotations, which do not expire.
 """
 
 from __future__ import annotations
@@ -18,12 +17,12 @@ CONTROL_PLANE_LABEL = ("master", "true")
 
 
 def leaving(nodes: Iterable[Node], readiness: Mapping[str, str]) -> Mapping[str, str]:
-    """Name of each node that is going → why. ``readiness``: labels that keep a node in use while it is cordoned."""
+    """Map each draining node to the reason. ``readiness``: labels that keep a node in use while it is cordoned."""
     return {node.metadata.name: "cordoned" for node in nodes if node.spec.unschedulable and not _kept(node, readiness)}
 
 
 def lost(nodes: Iterable[Node]) -> Mapping[str, str]:
-    """Name of each node that is not heard any more → what is said about it."""
+    """Map each unreachable node to a description of its state."""
     return {node.metadata.name: text for node in nodes if (text := _silence(node))}
 
 

@@ -1,10 +1,9 @@
-"""Requests of people for a login of their own (``pgherd login``), as the API server shows them.
+"""Requests for personal logins (``pgherd login``).
 
-A request is a ``CertificateSigningRequest`` for a signer that issues no certificates. Of all objects of Kubernetes this
-is the one in which the API server itself writes down who created it (``spec.username`` and ``spec.groups``), whatever
-the creator says, and whose ``spec`` nobody can change afterwards. What is asked for stands in the request itself: the
-cluster and a SCRAM verifier. So nobody but the asker knows the password, and nobody can put another verifier under a
-name.
+A request is a ``CertificateSigningRequest`` for a signer that issues no certificates. This kind is used because the API
+server itself records the creator (``spec.username``, ``spec.groups``) and the ``spec`` is immutable. The request
+contains the cluster and a SCRAM verifier. Only the requester knows the password, and no other user can submit a
+verifier in their name.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ _SUBJECT = re.compile(
 
 
 class LoginRequestSpec(Part, frozen=True, kw_only=True):
-    """``request`` is the PEM text as base64. All but ``request`` and ``signer_name`` is the API server's own word."""
+    """``request`` is the PEM text as base64. All but ``request`` and ``signer_name`` is set by the API server."""
 
     request: str = ""
     signer_name: str = ""
@@ -52,7 +51,7 @@ class LoginRequest(View, frozen=True, kw_only=True):
 
     @property
     def wish(self) -> tuple[Key, Secret] | None:
-        """The cluster and the verifier; None for what is no request of this kind."""
+        """The cluster and the verifier; None if this is not a login request."""
         if self.spec.signer_name != SIGNER:
             return None
         try:
@@ -76,7 +75,7 @@ class PendingLogin:
     """One request that waits for an answer. ``request`` is the name of its object, ``user`` who made it.
 
     ``allowed``: Kubernetes lets the user ``create`` ``postgresqls/login`` for this cluster. ``edits``: it lets the user
-    change the ``postgresql`` itself, and so give any role to anybody.
+    change the ``postgresql`` itself, and so grant any role.
     """
 
     request: str

@@ -1,8 +1,8 @@
-"""A look into the past: a small cluster with the data of an earlier moment, which goes by itself when its time is over.
+"""Temporary clones: small clusters restored to an earlier point in time and deleted when they expire.
 
-Invariant: what goes by itself was made to go. The time stands in an annotation of the resource, and anybody may write
-that on any cluster, or apply the manifest of a look under the name of one that lives. So the volumes have to say it,
-too: their claims are made with the uid of the look, and nobody writes that on a claim that is there.
+Invariant: only a cluster created as a temporary clone can expire. The expiry annotation is not enough, because a user
+could add it to any cluster or apply a clone's manifest over an existing one. The claims must therefore also carry the
+clone's UID, which is set only when they are created.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from datetime import UTC, datetime
 from pgherd.facts.view import View
 
 UNTIL = "pgherd.io/look-until"
-"""Annotation of a look: the RFC 3339 time at which it goes, with its volume."""
+"""Annotation of a temporary clone: the RFC 3339 time at which it is deleted, with its volume."""
 MADE_FOR = "pgherd.io/look"
-"""Annotation of a claim: the uid of the look that it was made for."""
+"""Annotation of a claim: the UID of the temporary clone that it was created for."""
 
 
 def end_of(annotations: Mapping[str, str]) -> datetime | None:
-    """When a look goes, in UTC; None for none, and for a time that cannot be read or has no time zone."""
+    """Return the expiry time in UTC; None if it is absent, invalid or has no time zone."""
     try:
         moment = datetime.fromisoformat(annotations.get(UNTIL, ""))
     except ValueError:
@@ -28,7 +28,9 @@ def end_of(annotations: Mapping[str, str]) -> datetime | None:
 
 
 def is_look(resource: View | None, claims: Collection[View]) -> bool:
-    """Whether a cluster was made as a look, and nobody has decided to keep it. One without claims has no data."""
+    """True if the cluster was created as a temporary clone and still expires. One without claims has no data to
+    protect.
+    """
     if resource is None or UNTIL not in resource.metadata.annotations:
         return False
     uid = resource.metadata.uid

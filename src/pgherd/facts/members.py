@@ -1,8 +1,8 @@
-"""What Patroni says about a cluster: its members, its leader, its configuration.
+"""Cluster state as reported by Patroni: members, leader and configuration.
 
-One ``PatroniCluster`` is the answer of one member at one moment (``GET /cluster``, ``GET /config``). It may be old:
-what must not be done twice or to the wrong member carries the expected leader as its own precondition.
-Field meanings: Patroni's REST API documentation; spec instance 2.6.
+A ``PatroniCluster`` is one member's response to ``GET /cluster`` and ``GET /config``. It may be stale, so actions that
+must not repeat or reach the wrong member name the expected leader as a precondition. For the fields, see Patroni's REST
+API documentation and spec instance 2.6.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 from pgherd.facts.unknown import Unknown
 
 Configuration = Mapping[str, Any]
-"""Patroni's dynamic configuration, as ``GET /config`` returns it. Nobody changes it in place."""
+"""Patroni's dynamic configuration, as ``GET /config`` returns it. Never modified in place."""
 
 HEALTHY_STATES = frozenset({"running", "streaming", "in archive recovery"})
 """States of a member whose PostgreSQL is up: a leader says ``running``, a follower says how it gets its WAL."""
@@ -64,10 +64,10 @@ class Member:
     port: int = 0
     pending_restart: bool = False
     pending_changes: tuple[PendingChange, ...] = ()
-    """Why a restart is pending; empty where Patroni is too old to say (before 4.0)."""
+    """Reason why a restart is pending; empty where Patroni is too old to say (before 4.0)."""
     tags: Mapping[str, Any] = field(default_factory=dict)
     version: str = ""
-    """Of Patroni; known only from what a member writes to its pod."""
+    """Patroni version; known only from what a member writes to its pod."""
     position: int | Unknown = field(default_factory=lambda: Unknown("not said"))
     """The last byte of WAL that it has; known only from what a member writes to its pod."""
 
@@ -83,25 +83,25 @@ class Member:
 
     @property
     def is_healthy(self) -> bool:
-        """True when its PostgreSQL runs with data that belong to this cluster."""
+        """True when its PostgreSQL runs with data that belongs to this cluster."""
         return self.state in HEALTHY_STATES and not self.waits_for_copy
 
     @property
     def waits_for_copy(self) -> str:
-        """Why its data cannot follow the leader, and what keeps a new copy from being made; empty for all others.
+        """Reason why the member can neither follow the leader nor be reinitialized; otherwise empty.
 
-        Our image says it: such a member may hold rows that no other has, and lack those of all others.
+        Only pgherd's image reports this. Such a member may hold rows that no other member has, and lack theirs.
         """
         return str(self.tags.get("waits_for_copy") or "")
 
     @property
     def start_failure(self) -> str:
-        """Why its PostgreSQL does not start, as PostgreSQL says it; empty if it runs. Only our image says it."""
+        """PostgreSQL's startup error; empty if it runs. Only pgherd's image reports this."""
         return str(self.tags.get("start_failed") or "")
 
     @property
     def copying(self) -> str:
-        """Which data it copies before it can start, and how far it is; empty for all others. Our image says it."""
+        """Source and progress of the member's initial copy; otherwise empty. Only pgherd's image reports this."""
         return "" if self.state in HEALTHY_STATES else str(self.tags.get("copying") or "")
 
     @property
@@ -115,7 +115,7 @@ class Member:
 
 @dataclass(frozen=True)
 class MemberStatus:
-    """What one member says about itself (``GET /patroni``)."""
+    """A member's own status (``GET /patroni``)."""
 
     name: str
     state: str
@@ -133,7 +133,7 @@ class MemberStatus:
     position: int | None = None
     """The last byte of WAL that a primary has written, or a replica replayed."""
     streams: bool = False
-    """A replica receives WAL from the primary at this moment."""
+    """True if the replica is receiving WAL from the primary."""
     patroni_version: str = ""
     """For example 4.1.0."""
 

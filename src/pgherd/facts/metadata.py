@@ -1,8 +1,8 @@
 """The metadata that every object of a cluster carries, reduced to what decisions need.
 
 Invariant: nothing of ``managedFields`` is kept. While an object is decoded they are reduced to two small facts: the
-digest of the fields that our own apply owns (``ownership``, see :mod:`pgherd.facts.fingerprint`), and whether somebody
-else wrote the object by plain update (``updated_by``), which the first touch of an adopted object must know.
+digest of the fields that our own apply owns (``ownership``, see :mod:`pgherd.facts.fingerprint`), and whether another
+manager wrote the object by plain update (``updated_by``), which the first touch of an adopted object must know.
 
 Namespace, labels and owners are the same for all children of a cluster. They are kept once, which takes 40 % off a
 cached object (benchmarks/kube.py); so they must not be changed, like everything else in a view.
@@ -25,7 +25,7 @@ _KEPT_AT_MOST = 50_000
 
 
 def _shared(content: Any, value: Any) -> Any:
-    """The first value with this content. When too many have come and gone, sharing starts anew."""
+    """Intern a value by content. The table is cleared when it grows too large."""
     if len(_kept) > _KEPT_AT_MOST:
         _kept.clear()
     return _kept.setdefault(content, value)
@@ -79,7 +79,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
 
     @property
     def adoptable(self) -> bool:
-        """The reference operator wrote fields of it: take them over before the first apply (kube/adoption.py)."""
+        """The Zalando operator wrote fields of it: take them over before the first apply (kube/adoption.py)."""
         return not fingerprint.REFERENCE_MANAGERS.isdisjoint(self.updated_by)
 
     @property

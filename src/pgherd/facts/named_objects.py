@@ -1,7 +1,7 @@
-"""What stands in objects that the operator's configuration names: they carry no label of ours and have other owners.
+"""Contents of the objects that the operator configuration refers to. They have other owners and none of our labels.
 
-``None`` means that there is no such object, or that none is named; ``Unknown`` that it may not be read. Of an
-environment Secret only the keys are known: its values reach the pods by reference, and nobody here needs them.
+``None`` means that the object is missing or not configured, and ``Unknown`` that it may not be read. Only the keys of
+an environment Secret are kept, because pods get the values by reference.
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ from pgherd.facts.unknown import Unknown
 
 @dataclass(frozen=True, kw_only=True)
 class NamedObjects:
-    """``complaints`` are the faults of infrastructure roles that cannot be made; ``roles_unread`` says why there may be
-    more roles than these. ``certificate``: by what the pods are recognised whose certificate the manifest names, or why
-    it cannot be verified; None without a known authority. ``certificate_ends``: when it expires, in seconds since
-    1970; None for those that pods sign themselves. ``missing``: what the manifest names and is not there, so that no
-    pod can start. ``operator_namespace`` is empty while the operator is in no pod."""
+    """Referenced objects of one cluster.
+
+    ``complaints``: errors of infrastructure roles. ``roles_unread``: why the roles may be incomplete. ``certificate``:
+    the identity expected from pods with the manifest's certificate, or why it cannot be verified; None without a known
+    authority. ``certificate_ends``: expiry as Unix time; None if self-signed. ``missing``: absent objects that keep
+    pods from starting. ``operator_namespace`` is empty if the operator runs outside a pod.
+    """
 
     operator_namespace: str = ""
     pod_configmap: Mapping[str, str] | Unknown | None = None

@@ -1,7 +1,7 @@
-"""One look at everything that belongs to one Postgres cluster.
+"""One observation of everything that belongs to a cluster.
 
-Invariant: what could not be read is an :class:`~pgherd.facts.unknown.Unknown` in the place of the fact; nothing is ever
-empty because a question failed. The look is frozen: whoever plans on it plans on one moment.
+Invariant: a fact that could not be read is :class:`~pgherd.facts.unknown.Unknown`, never empty. The observation is
+immutable, so a plan is based on a single snapshot.
 """
 
 from __future__ import annotations
@@ -41,20 +41,20 @@ NOT_ASKED = Unknown("not asked for in this pass")
 
 @dataclass(frozen=True)
 class Observed:
-    """What is. ``resource`` is None after its deletion; ``manifest`` is the error when it cannot be read.
+    """Observed state. ``resource`` is None after its deletion; ``manifest`` is the error when it cannot be read.
 
-    ``children`` in other namespaces (Secrets of roles) bear the name ``NAMESPACE/name``.
-    ``named``: what the configuration names by name.
+    ``children`` in other namespaces (Secrets of roles) are keyed by ``NAMESPACE/name``.
+    ``named``: objects that the configuration refers to.
     ``unread``: what could not be read, and why: a kind as a whole, or ``Kind NAMESPACE/name``.
     ``surroundings``: kind → names of the objects that all clusters of the namespace share (service accounts, bindings).
-    ``leaving``: node → why it is about to go away, of all nodes (:mod:`pgherd.facts.leaving`).
-    ``others_first``: why other clusters take over first what no manifest asked for (:mod:`pgherd.facts.turns`); empty
+    ``leaving``: draining node → reason (:mod:`pgherd.facts.leaving`).
+    ``others_first``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.turns`); empty
     when this one need not wait.
-    ``staying``: whether there is a node that does not, and is heard.
+    ``staying``: true if some node is reachable and not draining.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     role of the cluster changes.
-    ``refused_parameters``: of the manifest, by name, and why the server that runs would not start with them.
-    ``learned``: what applies of this process were answered with, where the server's field sets are not the published
+    ``refused_parameters``: manifest parameter → why the server would not start with it.
+    ``learned``: ownership returned by this process's applies, where the server's field sets are not the published
     ones; without it such an object would be applied in every pass, without end.
     """
 
@@ -84,12 +84,12 @@ class Observed:
         return self.children.get(kind, {}).get(f"{namespace}/{name}" if elsewhere else name)
 
     def unread_because(self, kind: str, namespace: str, name: str) -> str:
-        """Why nobody knows whether this object is there; empty when that is known."""
+        """Return the reason why this object could not be read, or an empty string."""
         return self.unread.get(f"{kind} {namespace}/{name}") or self.unread.get(kind, "")
 
     @property
     def operations(self) -> tuple[PostgresOperation, ...] | None:
-        """Those of this cluster; None where the kind is not installed or may not be read."""
+        """The cluster's operations; None where the kind is not installed or may not be read."""
         operations = self.children.get("PostgresOperation")
         if operations is None:
             return None
@@ -97,7 +97,7 @@ class Observed:
 
     @property
     def server_version(self) -> str:
-        """Major version of the data: what a running server says, the leader's first. Empty while none says it."""
+        """Major version reported by a running server, preferably the leader; empty if unknown."""
         for instance in sorted(self.instances, key=lambda instance: not instance.is_leader):
             if instance.server_version:
                 return instance.server_version
@@ -126,7 +126,7 @@ class Observed:
     def pod_version(self) -> str:
         """``PGVERSION`` of the StatefulSet, or, while it is being replaced, of the pods; empty when nothing has it.
 
-        Without that variable (``enable_pgversion_env_var`` off) the StatefulSet names the folder of the binaries.
+        Without that variable (``enable_pgversion_env_var`` off) the StatefulSet names the directory of the binaries.
         """
         statefulset = self.statefulset
         if statefulset is not None:
@@ -146,8 +146,8 @@ class Observed:
     def pods(self) -> Iterator[Pod]:
         """The database pods: those that the StatefulSet names.
 
-        Pods of poolers and jobs belong to the cluster, too (spec objects Q26), and anybody may write its label on
-        a pod of an application: none of them is a copy of the data.
+        Pooler and job pods also carry the cluster's label (spec objects Q26), and application pods may. They are
+        excluded because they hold no data.
         """
         member = re.compile(rf"{re.escape(self.key.name)}-[0-9]+")
         children = self.children.get("Pod", {}).values()
@@ -155,7 +155,7 @@ class Observed:
 
     @property
     def poolers(self) -> tuple[RunningPooler, ...]:
-        """The connection poolers that there are, wanted or not."""
+        """The existing connection poolers, desired or not."""
         deployments, pods = self.children.get("Deployment", {}).values(), self.children.get("Pod", {}).values()
         return running_poolers(
             (deployment for deployment in deployments if isinstance(deployment, Deployment)),
@@ -191,7 +191,7 @@ class Observed:
 
     @property
     def is_look(self) -> bool:
-        """Whether the cluster was made to go by itself (:mod:`pgherd.facts.looks`)."""
+        """True if the cluster is a temporary clone (:mod:`pgherd.facts.looks`)."""
         return not self.unread.get("PersistentVolumeClaim") and is_look(self.resource, self.claims.values())
 
     @property

@@ -1,4 +1,4 @@
-"""Views of ``PostgresOperation`` objects: what was asked for, and how far it is."""
+"""Views of ``PostgresOperation`` objects: the request and its progress."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pgherd.facts.view import Part, View
 
 
 class OperationStep(Part, frozen=True, kw_only=True):
-    """One step. ``before`` is what was there before the operator acted: the step is over when that has changed."""
+    """One step. ``before`` is the state before the operator acted; the step is complete once it has changed."""
 
     name: str
     state: str = ""

@@ -1,7 +1,4 @@
-"""Views of pods and their containers.
-
-Why the containers of a pod do not run, in Kubernetes' words.
-"""
+"""Views of pods and containers, and the reasons why they do not run."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from pgherd.facts.view import EMPTY, Condition, Part, View
 
 
 class Running(Part, frozen=True, kw_only=True):
-    """``state.running``: that it is there is all."""
+    """``state.running``: only its presence matters."""
 
 
 class Waiting(Part, frozen=True, kw_only=True):
@@ -51,7 +48,7 @@ class ContainerStatus(Part, frozen=True, kw_only=True):
     image: str = ""
     state: ContainerState = ContainerState()
     last_state: ContainerState = ContainerState()
-    """How the container before this one ended."""
+    """Final state of the previous container."""
 
 
 _KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration"}
@@ -59,8 +56,9 @@ _KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration"}
 
 
 class Container(Part, frozen=True, kw_only=True):
-    """What a pod was made with; its status tells what runs. Of ``env`` only ``PGVERSION`` and ``SPILO_CONFIGURATION``
-    are kept, as ``version`` and ``configuration``."""
+    """A container as specified, which may differ from the running one. Of ``env`` only ``PGVERSION`` and
+    ``SPILO_CONFIGURATION`` are kept, as ``version`` and ``configuration``.
+    """
 
     name: str = ""
     image: str = ""
@@ -84,7 +82,7 @@ class SecretVolume(Part, frozen=True, kw_only=True):
 
 
 class Volume(Part, frozen=True, kw_only=True):
-    """Of all kinds of volumes only mounted Secrets are told apart."""
+    """A pod volume. Only Secret sources are decoded."""
 
     secret: SecretVolume | None = None
 
@@ -123,7 +121,7 @@ class Pod(View, frozen=True, kw_only=True):
         return any(entry.type == "Ready" and entry.status == "True" for entry in self.status.conditions)
 
     def mounts(self, secret: str) -> bool:
-        """Whether the files of this Secret are in the pod."""
+        """True if the files of this Secret are in the pod."""
         return any(volume.secret is not None and volume.secret.secret_name == secret for volume in self.spec.volumes)
 
     def container(self, name: str) -> ContainerStatus | None:
@@ -132,12 +130,11 @@ class Pod(View, frozen=True, kw_only=True):
 
 
 _DELAY = re.compile(r"(?i)\b(back-off) (?:\d+(?:\.\d+)?(?:h|ms|m|s))+(?= )")
-"""How long the kubelet waits before it starts a container again: it grows from try to try and says nothing new, and
-what is said here goes into the status."""
+"""Matches the kubelet's back-off delay. It is removed so that the status does not change with every retry."""
 
 
 def troubles(pod: Pod) -> Iterator[str]:
-    """Why containers do not run, and why an unscheduled pod is not placed."""
+    """Reason why containers do not run, and why an unscheduled pod is not placed."""
     for status in (*pod.status.init_container_statuses, *pod.status.container_statuses):
         if text := _trouble(status):
             yield f"container {status.name}: {text}"
@@ -148,7 +145,7 @@ def troubles(pod: Pod) -> Iterator[str]:
 
 
 def _last_words(status: ContainerStatus) -> str:
-    """What the program of a container that waits to be started again left as the reason of its end."""
+    """Return the termination message of a container in CrashLoopBackOff."""
     ended, waiting = status.last_state.terminated, status.state.waiting
     is_restarted = waiting is not None and waiting.reason == "CrashLoopBackOff"
     return " ".join(ended.message.split()) if is_restarted and ended is not None else ""

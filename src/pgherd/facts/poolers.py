@@ -15,7 +15,7 @@ SIDECAR = "connection-pooler"
 """Name of the container with PgBouncer, in a pod of its own and beside PostgreSQL."""
 
 GATE, GATE_BESIDE_PATRONI = 8008, 8009
-"""Ports where clients of the primary's pooler can be kept waiting, in a pod of its own and in one of the database."""
+"""Ports of the gate that pauses the primary's pooler, in a pooler pod and in a database pod."""
 
 _ARRIVED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")
 """Reasons of a Deployment's condition ``Progressing`` that end a rollout."""
@@ -23,7 +23,7 @@ _ARRIVED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")
 
 @dataclass(frozen=True)
 class RunningPooler:
-    """``starting``: its present pods are being made for the first time, as after each change of it."""
+    """An existing pooler. ``starting`` is true during the first rollout of its current template."""
 
     name: str
     wanted: int
@@ -33,7 +33,7 @@ class RunningPooler:
 
     @property
     def problem(self) -> str:
-        """What is wrong with it; empty when all is well, or will be in a moment as far as can be seen."""
+        """Description of the problem; empty if the pooler is healthy or starting normally."""
         if self.ready >= self.wanted or (self.starting and not self.trouble):
             return ""
         reason = f" ({self.trouble})" if self.trouble else ""
@@ -41,7 +41,7 @@ class RunningPooler:
 
 
 def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> tuple[RunningPooler, ...]:
-    """Those among a cluster's Deployments, by name. ``pods``: of the cluster, whatever they are."""
+    """Return the poolers among a cluster's Deployments, by name. ``pods`` are all pods of the cluster."""
     everything = tuple(pods)
     poolers = []
     for deployment in sorted(deployments, key=lambda deployment: deployment.metadata.name):

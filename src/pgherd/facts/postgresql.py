@@ -15,7 +15,7 @@ CONTROLLER = "acid.zalan.do/controller"
 """Annotation with the id of the operator that handles the resource (``CONTROLLER_ID``)."""
 
 SETTLED = ("Running", "SyncFailed")
-"""Words of a cluster that has been carried through to its manifest once."""
+"""Status values of a cluster that has been fully reconciled at least once."""
 
 
 class PostgresqlResource(View, frozen=True, kw_only=True):
@@ -35,7 +35,7 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
 
     @property
     def is_changing(self) -> bool:
-        """Whether the cluster is being made, or a change of its manifest is being carried out."""
+        """True if the cluster is being created, or a change of its manifest is being carried out."""
         status = msgspec.json.decode(self.status)
         if not isinstance(status, dict):
             return not status
@@ -53,7 +53,7 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         return self._since(condition, "True")
 
     def as_wanted_since(self) -> datetime | None:
-        """Since when nothing is left to do for this manifest; None when something is, or nobody knows."""
+        """Return the time since which the manifest is fully applied; None if it is not, or if that is unknown."""
         return None if self.is_changing else self._since("Progressing", "False")
 
     def condition(self, kind: str) -> Mapping[str, Any] | None:

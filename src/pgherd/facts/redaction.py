@@ -1,13 +1,11 @@
-"""What everybody may read of an object: all members, and no value that may be a secret (spec lifecycle W-29).
+"""Removal of secrets from objects and from free text (spec lifecycle W-29).
 
-Invariant: the shape stays, so that programs find what they read; only texts are replaced. Values of variables,
-arguments and commands count as secrets, whatever their names are, because people write passwords there.
+:func:`redacted` keeps an object's structure and replaces only strings. All values of variables, arguments and commands
+count as secrets, because users put passwords there.
 
-Texts without secrets: for what people send to others.
-
-Two nets, because each has holes. Values that are known to be secret go wherever they stand, also encoded as Secrets,
-URLs and JSON encode them. And whatever looks like a password, a key or a token goes, known or not: a server writes a
-refused ``ALTER ROLE … PASSWORD '…'`` into its log.
+:class:`Scrubber` combines two methods, since neither is complete. It removes known secrets, including their base64, URL
+and JSON encodings. It also removes anything that looks like a password, key or token, such as a failed ``ALTER ROLE …
+PASSWORD '…'`` in a server log.
 """
 
 from __future__ import annotations
@@ -29,7 +27,7 @@ _NAMES = frozenset({"name", "valueFrom"})
 
 
 def redacted(value: Any) -> Any:
-    """A copy of plain JSON."""
+    """Return a copy of plain JSON with possible secrets replaced."""
     if isinstance(value, Mapping):
         return {key: _hidden(item) if _is_secret(str(key)) else redacted(item) for key, item in value.items()}
     return [redacted(item) for item in value] if isinstance(value, list | tuple) else value
@@ -62,7 +60,7 @@ def _hidden(value: Any) -> Any:
 
 
 SHORTEST = 4
-"""A shorter value cannot be told from ordinary text; as the whole value of a field it is hidden all the same."""
+"""A shorter value cannot be told from ordinary text; as the whole value of a field it is hidden anyway."""
 
 _SUSPICIOUS = (
     # password 'x', password=x, "password": "x", PGPASSWORD=x, aws_secret_access_key = x
@@ -103,7 +101,7 @@ class Scrubber:
 
 
 def _forms(value: str) -> set[str]:
-    """As it is, and as other texts hold it."""
+    """Return the value and its common encodings."""
     return {
         value,
         quote(value, safe=""),

@@ -1,7 +1,5 @@
-"""Settings attached to a role (``ALTER ROLE … SET``): which texts mean the same.
-
-A list setting such as ``search_path`` is stored as quoted identifiers, so what was asked (``"$user", "data"``) and
-what the catalogue shows (``"$user", data``) differ in text only.
+"""Role settings (``ALTER ROLE … SET``) are compared by value. A list such as ``search_path`` is stored as quoted
+identifiers, so the requested ``"$user", "data"`` equals the stored ``"$user", data``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Schemas, extensions and default privileges of one database, as the catalogues have them and as they can be wanted."""
+"""Schemas, extensions and default privileges of one database, for both observed and desired state."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class DefaultPrivilege:
 
 @dataclass(frozen=True, order=True)
 class Creator:
-    """Who makes the objects, and where: ``schema`` is empty for all schemas of the database."""
+    """A role that creates objects. ``schema`` is empty for all schemas of the database."""
 
     role: str
     schema: str = ""
@@ -44,7 +44,7 @@ class SchemaFacts:
 
 @dataclass(frozen=True)
 class ExtensionFacts:
-    """``available`` is the version that the server's programs bring, empty when no update leads to it."""
+    """``available`` is the version that the server provides, empty when no update leads to it."""
 
     schema: str
     version: str

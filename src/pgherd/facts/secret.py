@@ -11,7 +11,7 @@ from typing import NoReturn
 
 
 class Secret:
-    """A password or token. Compare with ``==`` (constant time), read with :meth:`reveal` at the last moment."""
+    """A password or token. Compare with ``==`` (constant time), read with :meth:`reveal` as late as possible."""
 
     __slots__ = ("_value",)
 

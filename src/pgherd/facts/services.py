@@ -18,7 +18,7 @@ class ServiceSpec(Part, frozen=True, kw_only=True):
 
     type: str = "ClusterIP"
     cluster_ip: str = msgspec.field(default="", name="clusterIP")
-    """``None``, as a word, for a Service without an address."""
+    """The string ``None`` for a Service without an address."""
     selector: dict[str, str] = {}
     ports: tuple[ServicePort, ...] = ()
     load_balancer_source_ranges: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""What is known of the source of a standby cluster."""
+"""Observed state of a standby cluster's source."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class SourceCluster:
 
 @dataclass(frozen=True)
 class SourceServer:
-    """What the source answered, compared with the leader of this cluster.
+    """State of the source server, compared with the leader of this cluster.
 
     ``same_data``: both have the same system identifier. ``ahead``: bytes of WAL that the source has and this cluster
     lacks; negative when it is the other way round.

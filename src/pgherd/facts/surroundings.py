@@ -1,4 +1,4 @@
-"""Views of what stands around the clusters: accounts, nodes, namespaces, leases, events.
+"""Views of objects shared between clusters: accounts, nodes, namespaces, leases, events.
 
 Same rules as :mod:`pgherd.facts.view`; none of these belongs to a single cluster.
 """
@@ -28,7 +28,7 @@ class PriorityClass(View, frozen=True, kw_only=True):
 
 
 class LeaseSpec(Part, frozen=True, kw_only=True):
-    """Without its times: they are of the holder's clock, and nobody else's clock may be compared with that."""
+    """A lease without its timestamps, which come from the holder's clock and cannot be compared with another clock."""
 
     holder_identity: str | None = None
     lease_duration_seconds: int | None = None
@@ -61,7 +61,7 @@ class Node(View, frozen=True, kw_only=True):
 
 
 class ObjectReference(Part, frozen=True, kw_only=True):
-    """What an event is about."""
+    """The subject of an event."""
 
     api_version: str = ""
     kind: str = ""

@@ -1,4 +1,4 @@
-"""Who is in which team: what ``PostgresTeam`` objects and the Teams API say (spec api 4.1, 4.2)."""
+"""Team memberships from ``PostgresTeam`` objects and the Teams API (spec api 4.1, 4.2)."""
 
 from __future__ import annotations
 
@@ -60,12 +60,11 @@ def _union(maps: Iterable[TeamMap]) -> TeamMap:
 
 @dataclass(frozen=True)
 class Teams:
-    """What is known for one cluster.
+    """Team memberships known for one cluster.
 
-    ``members`` are those that the Teams API names, by team; of a team that it does not answer for, the last known ones.
-    ``doubts``: why nobody may lose a login because of this picture; a picture that two looks agreed on has none.
-    ``unconfirmed``: why a team that no ``PostgresTeam`` names may still exist. ``troubles``: what a person should know
-    about the Teams API, if one is asked (``asks_api``).
+    ``members``: members by team from the Teams API, or the last known ones if it does not respond. ``doubts``: reasons
+    not to revoke logins based on this data; empty once two observations agree. ``unconfirmed``: why a team that no
+    ``PostgresTeam`` names may still exist. ``troubles``: warnings about the Teams API, if one is used (``asks_api``).
     """
 
     additional: AdditionalTeams = field(default_factory=AdditionalTeams)

@@ -1,8 +1,8 @@
-"""Clusters take over one after another what no manifest asked for: a new configuration of the operator, a new release.
+"""Rollout slots limit how many clusters apply a new operator configuration or release at once.
 
-A cluster whose turn it is bears the annotation :data:`TURN`, from before the first step that its clients notice until
-all its members are well again. So whoever leads next sees the same turns. One that does not get well keeps its turn,
-and after :data:`GETS_WELL_WITHIN` nobody else gets one, until it is mended or a person takes the annotation away.
+A cluster carries the annotation :data:`TURN` from before its first disruptive step until all its members are healthy
+again, so slots survive a change of the operator's leader. An unhealthy cluster keeps its slot. After
+:data:`GETS_WELL_WITHIN`, no further slots are granted until it is fixed or the annotation is removed.
 """
 
 from __future__ import annotations
@@ -16,36 +16,38 @@ from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 
 TURN = "pgherd.io/update-turn"
-"""Annotation of a ``postgresql``; its value is the time at which the turn began."""
+"""Annotation of a ``postgresql``; its value is the time at which the slot was taken."""
 GETS_WELL_WITHIN = timedelta(minutes=5)
-"""A member that is made anew is missed for less; where a large image takes longer, that only delays the others."""
+"""Longer than recreating a member normally takes. A slower image pull only delays the other clusters."""
 
 
 @dataclass(frozen=True)
 class Turns:
-    """``under_way``: clusters whose turn it is. ``stuck``: those among them that do not get well."""
+    """``under_way``: clusters that hold a slot. ``stuck``: those among them that stay unhealthy."""
 
     under_way: frozenset[Key] = frozenset()
     stuck: tuple[Key, ...] = ()
 
     def before(self, key: Key, limit: int) -> str:
-        """Why this cluster has to wait for others; empty when it may go on. ``limit``: turns at a time, 0 for any."""
+        """Return the reason why this cluster must wait, or an empty string. ``limit``: number of slots, 0 for
+        unlimited.
+        """
         if key in self.under_way or not limit:
             return ""
         if self.stuck:
             first = self.stuck[0]
             return (
-                f"{', '.join(map(str, self.stuck))} took over what changed in the operator, and does not get well. "
-                f"Cure: mend it, or correct the configuration; to go on without it: "
+                f"{', '.join(map(str, self.stuck))}: unhealthy since the operator change; rollout stopped. "
+                f"To fix: repair the cluster or correct the configuration. To continue without it: "
                 f"kubectl annotate postgresql -n {first.namespace} {first.name} {TURN}-"
             )
         if len(self.under_way) >= limit:
-            return f"other clusters take over first what changed in the operator; pgherd now {key.name} does not wait"
+            return f"other clusters roll out the operator change first; pgherd now {key.name} skips the wait"
         return ""
 
 
 def turns(resources: Iterable[PostgresqlResource], now: datetime) -> Turns:
-    """As the annotations and conditions of these clusters say it."""
+    """Derive the slots from the clusters' annotations and conditions."""
     marked = [resource for resource in resources if TURN in resource.metadata.annotations]
     stuck = sorted(
         resource.key

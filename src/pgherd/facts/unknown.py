@@ -1,7 +1,7 @@
-"""What could not be read, as a value.
+"""A placeholder for facts that could not be read.
 
-A missing answer is not an empty answer. Whoever decides sees ``Unknown`` in the place of the fact and chooses what may
-be done half-blind; ``reason`` is a sentence for a person.
+A missing answer differs from an empty one. The planner sees ``Unknown`` and decides what is safe without the fact.
+``reason`` is shown to users.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Unknown:
-    """A fact that nobody could tell, and why."""
+    """A fact that could not be determined, with the reason."""
 
     reason: str
 
@@ -21,4 +21,4 @@ class Unknown:
 
 @dataclass(frozen=True)
 class LoginRefused(Unknown):
-    """The database answered, and does not take the password in the Secret."""
+    """The database rejected the password in the Secret."""

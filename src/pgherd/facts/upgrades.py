@@ -1,4 +1,4 @@
-"""What a member says about its upgrade, in annotations of its pod (``pgherd_instance.upgrade``)."""
+"""Upgrade status that a member reports in annotations of its pod (``pgherd_instance.upgrade``)."""
 
 from __future__ import annotations
 
@@ -12,69 +12,74 @@ from pgherd.facts.view import Part
 
 REPORT = "pgherd.io/upgrade"
 SCRIPT = "pgherd.io/upgrade-script"
-"""The same of a script that says nothing on its pod, that of the reference's image: the operator reads its log."""
+"""Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
 FORMER_DATA = "pgherd.io/former-data"
 T = TypeVar("T")
 
 
 class UpgradeReport(Part, frozen=True, kw_only=True):
-    """``phase``: ``check`` (clients work), ``ready`` (they do, and the new version waits for the word to take over),
-    ``stop`` (the server is about to end), ``run`` (writes wait), ``done`` or ``failed``. ``operation``: who asked.
-    ``at``: when this was said."""
+    """Progress of an upgrade.
+
+    ``phase`` is ``check`` (clients unaffected), ``ready`` (the new version waits for the signal to take over), ``stop``
+    (the server is stopping), ``run`` (writes wait), ``done`` or ``failed``. ``operation`` identifies the request, and
+    ``at`` is the time of the report.
+    """
 
     operation: str = ""
     phase: str = ""
     message: str = ""
     at: str = ""
     wal: str = ""
-    """End of the WAL of a member whose server does not run: the larger text has more rows."""
+    """End of WAL on a stopped member. A string that sorts later means more data."""
 
 
 class FormerData(Part, frozen=True, kw_only=True):
-    """Whole data of a former ``version``, which no link touches, with their system identifier. ``state``: whether they
-    follow the present ones; else why they do not any more, or empty when they never did."""
+    """A complete copy of the previous ``version``'s data, without hard links, and its system identifier.
+
+    ``state`` says whether it replicates from the current data, or why it stopped. It is empty if it never did.
+    """
 
     version: str = ""
     identifier: str = ""
     state: str = ""
     spare: str = ""
-    """``true`` if another member has these data, too, and returns to them."""
+    """``true`` if another member also has this data and performs the rollback."""
 
     @property
     def follow(self) -> bool:
-        """Whether going back loses nothing, though it may have to wait a moment (``catch_up``)."""
+        """True if a rollback loses nothing, though it may have to wait briefly (``catch_up``)."""
         return self.state in ("follows", "catches up")
 
     @property
     def catch_up(self) -> bool:
-        """Whether they do not have every row yet."""
+        """True if the copy is still catching up."""
         return self.state == "catches up"
 
 
 def upgrade_report(instance: Instance, operation: str) -> UpgradeReport | None:
-    """None when it took no part in that one."""
+    """Return the member's report for an operation, or None if it did not take part."""
     reports = (_read(UpgradeReport, instance.annotations.get(name, "")) for name in (SCRIPT, REPORT))
     return next((report for report in reports if report is not None and report.operation == operation), None)
 
 
 def read_report(annotations: Mapping[str, str]) -> UpgradeReport | None:
-    """What a pod of our own image says, from its annotations."""
+    """Read the report from the annotations of a pod that runs pgherd's image."""
     return _read(UpgradeReport, annotations.get(REPORT, ""))
 
 
 def upgrades_by_script(instance: Instance, operation: str) -> bool:
-    """Whether somebody has to read how far it is."""
+    """True if Spilo's script is running, so the operator must poll its progress."""
     report = _read(UpgradeReport, instance.annotations.get(SCRIPT, ""))
     return report is not None and report.operation == operation and report.phase == "run"
 
 
 def former_data(instance: Instance) -> FormerData | None:
-    """None when it keeps none."""
+    """Return the data that a member keeps for a rollback, or None."""
     return read_former_data(instance.annotations)
 
 
 def read_former_data(annotations: Mapping[str, str]) -> FormerData | None:
-    """The same of the annotations of a pod."""
+    """Read the description of the previous data from pod annotations."""
     return _read(FormerData, annotations.get(FORMER_DATA, ""))
 
 

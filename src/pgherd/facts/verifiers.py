@@ -1,7 +1,7 @@
-"""Stored password verifiers: whether a password fits one, and new ones.
+"""Checking and creating password verifiers.
 
 The check is made here, with the salt and the iterations of the stored verifier, and not by making a new verifier and
-comparing texts: SCRAM salts are random, so such a comparison never ends, and every resync would rewrite every role
+comparing texts: SCRAM salts are random, so such a comparison never matches, and every resync would rewrite every role
 (spec lifecycle W-21). Formats: RFC 5803 and PostgreSQL's ``pg_authid.rolpassword``.
 """
 
@@ -68,7 +68,7 @@ class Verifier:
         return method_of(self._text.reveal())
 
     def matches(self, role: str, password: Secret) -> bool:
-        """Whether ``role`` logs in with ``password``, which may itself be a verifier (then the texts must be equal)."""
+        """True if ``role`` logs in with ``password``, which may itself be a verifier (then the texts must be equal)."""
         stored, text = self._text.reveal(), password.reveal()
         if method_of(text):
             return hmac.compare_digest(stored.encode(), text.encode())
@@ -84,7 +84,7 @@ class Verifier:
 
 
 def new_verifier(role: str, password: Secret, method: str, salt: bytes, iterations: int) -> Secret:
-    """What the server stores for a password (RFC 5803). One that is a verifier already passes through.
+    """Return the verifier for a password (RFC 5803). An existing verifier is returned unchanged.
 
     ``salt`` is 16 fresh random bytes; ``iterations`` is ``scram_iterations`` of the server.
     """
@@ -119,7 +119,7 @@ def _decoded(text: str) -> bytes | None:
 def saslprep(password: str) -> bytes:
     """The password as PostgreSQL prepares it (RFC 4013); one that cannot be prepared is used as it is.
 
-    What is prohibited, and the direction, PostgreSQL looks for in what was mapped, not in what was normalised.
+    PostgreSQL checks prohibited characters and text direction after mapping, not after normalisation.
     """
     if password.isascii():
         return password.encode()

@@ -1,11 +1,11 @@
-"""What the API server says about a cluster: frozen views of the kinds that pgherd reads, and what all of them share.
+"""Base classes of views: immutable, reduced forms of the Kubernetes objects that pgherd reads.
 
 Invariant: a view is decoded in one pass from the bytes of the server, holds only what some decision reads, and is never
 changed. Fields are named as in Kubernetes, in snake case. Absent and empty are the same.
 
 Parts whose meaning belongs to another layer stay bytes (:class:`msgspec.Raw`, as JSON, read with :func:`fields`): the
 spec of a ``postgresql`` for the models in ``api/``, pod templates for the comparison with the desired template. They
-are copied out of the receive buffer, which would otherwise stay alive as a whole (decision 2).
+are copied out of the receive buffer, which would otherwise stay alive as a whole.
 
 ``gc=False`` is safe because no view can be part of a reference cycle.
 """

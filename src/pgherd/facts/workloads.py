@@ -1,4 +1,4 @@
-"""Views of what makes pods and holds them together: stateful sets, deployments, cron jobs, disruption budgets."""
+"""Views of StatefulSets, Deployments, CronJobs and PodDisruptionBudgets."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What a change of a field or option costs the database (spec lifecycle 3.6, 3.7; spec objects 14.1 to 14.6).
+"""Impact of changing a field or option (spec lifecycle 3.6, 3.7; spec objects 14.1 to 14.6).
 
 The table is ``costs.json``, which ``hack/change_costs.py`` computes with the planner's own comparison; a test fails
-when it is old. What is not listed touches no pod.
+when it is out of date. Unlisted paths affect no pod.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ class Cost(Enum):
     POOLER = "rolling update of the pooler pods; connections through the pooler are cut one pod at a time"
     PARAMETER = "depends on the parameter: a reload, a restart of each server, or a rolling update"
     RELOAD_OR_RESTART = "reload, or a restart of the servers where PostgreSQL needs one for the parameter"
-    ROLLING_UPDATE = "rolling update: replicas one by one, a switchover, then the former primary"
-    REFUSED = "refused while a cluster has several pods: they would lose each other"
+    ROLLING_UPDATE = "rolling update: replicas one by one, a switchover, then the previous primary"
+    REFUSED = "refused while a cluster has several pods: they would lose contact with each other"
     UPGRADE = "rolling update and major version upgrade, which stops writes while it runs"
 
 
@@ -40,7 +40,7 @@ def costs() -> Mapping[str, Cost]:
 def cost_of(path: str) -> Cost:
     """The cost of changing a path without list marks (``spec.sidecars.image``).
 
-    What is inside a list or a map costs as much as the whole; an object as much as the dearest of its fields.
+    An item of a list or map costs as much as its container. An object costs as much as its most disruptive field.
     """
     parts = path.split(".")
     for length in range(len(parts), 0, -1):

@@ -1,4 +1,4 @@
-"""``pgherd explain PATH``: one field or option, for a person who is about to write it.
+"""``pgherd explain PATH``: documentation of one field or option.
 
 A path begins with a resource, by kind or short name, and goes down by keys: ``postgresql.spec.patroni.ttl``,
 ``pg.spec.sidecars.image`` (list marks are optional), ``opconfig.configuration.kubernetes.pod_role_label``. A bare
@@ -24,7 +24,7 @@ OPTIONAL_MARKS = re.compile(r"\[\d*\]|\{\}|\[\"[^\"]*\"\]")
 
 @dataclass(frozen=True)
 class Explanation:
-    """Everything that is worth knowing about one node of a resource.
+    """Documentation of one node of a resource.
 
     ``default`` is how the value reads when nothing is written, ``origin`` says who decides that, ``fields`` are the
     keys below with their types.
@@ -43,9 +43,9 @@ class Explanation:
 
 @dataclass(frozen=True)
 class Fields:
-    """What the models say about all fields and options.
+    """Metadata of all fields and options, generated from the models.
 
-    ``kinds``: kind → its ``schema`` and the lower-case ``names`` that a person may use for it. ``options``: path of an
+    ``kinds``: kind → its ``schema`` and the lower-case ``names`` that a user may use for it. ``options``: path of an
     option → its built-in default and where that comes from. ``inherited``: field of a cluster → the option that counts
     when the field is absent. ``meanings``: field → what its absence means, where that is fixed.
     """
@@ -58,12 +58,12 @@ class Fields:
 
 @cache
 def fields() -> Fields:
-    """Those in ``fields.json``."""
+    """Load ``fields.json``."""
     return Fields(**json.loads((resources.files("pgherd.fields") / "fields.json").read_text(encoding="utf-8")))
 
 
 def explain(path: str, defaults: Mapping[str, tuple[str, str]] | None = None) -> Explanation:
-    """Explain a path. ``defaults`` are those of a configuration that counts instead of the built-in ones, in the form
+    """Explain a path. ``defaults`` are those of a configuration that applies instead of the built-in ones, in the form
     of ``Fields.options``.
 
     Raises KeyError with a message that names the nearest path that exists.
@@ -92,7 +92,7 @@ def explain(path: str, defaults: Mapping[str, tuple[str, str]] | None = None) ->
 
 
 def _resolved(path: str) -> tuple[str, list[str]]:
-    """Kind and keys of whatever a person may have meant."""
+    """Resolve a possibly abbreviated path to a kind and keys."""
     parts = [part for part in OPTIONAL_MARKS.sub("", path).split(".") if part]
     for kind, known in fields().kinds.items():
         if parts and parts[0].lower() in known["names"] and not _is_of_the_spec(parts):
@@ -106,11 +106,11 @@ def _resolved(path: str) -> tuple[str, list[str]]:
             return "OperatorConfiguration", ["configuration", *option.split(".")]
     if parts and parts[0] in _keys(_spec()):
         return "postgresql", ["spec", *parts]
-    raise KeyError(f"nothing is called {path}; begin with {', '.join(kind.lower() for kind in fields().kinds)}")
+    raise KeyError(f"unknown field or option {path}; begin with {', '.join(kind.lower() for kind in fields().kinds)}")
 
 
 def _spec() -> Mapping[str, Any]:
-    """Of a cluster."""
+    """Return the schema of a cluster's ``spec``."""
     spec: Mapping[str, Any] = fields().kinds["postgresql"]["schema"]["properties"]["spec"]
     return spec
 
@@ -121,7 +121,7 @@ def _is_of_the_spec(parts: list[str]) -> bool:
 
 
 def _inside(node: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Through lists and maps to the node that has keys."""
+    """Descend through lists and maps to the node that has keys."""
     while "items" in node or "additionalProperties" in node:
         node = node["items"] if "items" in node else node["additionalProperties"]
     return node
@@ -153,7 +153,7 @@ def type_name(node: Mapping[str, Any]) -> str:
 
 
 def rules_of(node: Mapping[str, Any]) -> tuple[str, ...]:
-    """What a value has to obey, in words."""
+    """Describe the constraints on a value."""
     while "items" in node:
         node = node["items"]
     out = []
@@ -177,7 +177,7 @@ def _cost(kind: str, keys: list[str]) -> Cost:
 
 
 def _default(kind: str, keys: list[str], required: bool, defaults: Mapping[str, tuple[str, str]]) -> tuple[str, str]:
-    """How the value reads when nothing is written, and who decides that."""
+    """Return the default value as text, and its origin."""
     path, option = ".".join(keys), ".".join(keys[1:])
     if kind == "OperatorConfiguration" and option in defaults:
         value, origin = defaults[option]
@@ -188,4 +188,4 @@ def _default(kind: str, keys: list[str], required: bool, defaults: Mapping[str, 
         return value, f"option {option} of the operator configuration ({origin})"
     if kind == "postgresql" and path in fields().meanings:
         return fields().meanings[path], "fixed meaning of an absent field"
-    return ("", "required") if required else ("absent", "nothing decides in its place")
+    return ("", "required") if required else ("absent", "no default")

@@ -1,4 +1,4 @@
-"""How the place and the value of a field read in a message, without secrets."""
+"""Formatting of field paths and values for messages, without secrets."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def path_of(parts: Sequence[str | int]) -> str:
 
 
 def shown(value: Any, parts: Sequence[str | int] = ()) -> str:
-    """How a value reads in a message: never a composite, never below a sensitive path, never long."""
+    """Format a value for a message. Composite and sensitive values are hidden, and long ones are truncated."""
     if isinstance(value, dict):
         return "an object"
     if isinstance(value, list | tuple):

@@ -1,1 +1,1 @@
-"""The operator's options: one file per section, the two forms in which they are written, and their defaults."""
+"""The operator's options, their defaults, and their two forms: CRD and ConfigMap."""

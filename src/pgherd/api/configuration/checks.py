@@ -1,7 +1,7 @@
-"""Options that can be read and with which no cluster works as intended: templates of names, labels, the toleration.
+"""Checks for options that parse but would break clusters: name templates, labels and the toleration.
 
-A checked file is refused. An operator that runs keeps its last valid configuration; one that starts with such an option
-reports it and works, because clusters that were made before may not need the option.
+Validation of a file fails on such an option. A running operator keeps its last valid configuration. A starting operator
+reports the option and continues, because existing clusters may not depend on it.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 
 
 def unworkable_options(config: OperatorConfiguration) -> list[Fault]:
-    """Paths are those of an OperatorConfiguration, below ``configuration``."""
+    """Return all such errors, with paths relative to ``configuration``."""
     return [*_templates(config), *_labels(config), *_toleration(config.kubernetes.toleration)]
 
 
@@ -69,20 +69,22 @@ def _templates(config: OperatorConfiguration) -> Iterator[Fault]:
             problem = "gives several objects one name, of which only the first works"
             yield Fault(path, problem, f"add {{{missing[0]}}}", shown(template))
         elif not DNS_SUBDOMAIN.fullmatch(_PLACEHOLDER.sub("a", template).lower()):
-            yield Fault(path, "makes no valid name", "use lower-case letters, digits, - and .", shown(template))
+            yield Fault(
+                path, "does not produce a valid name", "use lower-case letters, digits, - and .", shown(template)
+            )
 
 
 def _labels(config: OperatorConfiguration) -> Iterator[Fault]:
     for path in LABELS:
         for key, value in value_of(config, path).items():
             if not is_label_key(key):
-                yield Fault(path, "has a key that no label can have", VALUE_CURE, shown(key))
+                yield Fault(path, "has an invalid label key", VALUE_CURE, shown(key))
             elif not is_label_value(value):
-                yield Fault(path, f"gives {key} a value that no label can have", VALUE_CURE, shown(value))
+                yield Fault(path, f"gives {key} an invalid label value", VALUE_CURE, shown(value))
     for path in LABEL_KEYS:
         key = value_of(config, path)
         if not is_label_key(key):
-            yield Fault(path, "is not the key of a label", VALUE_CURE, shown(key))
+            yield Fault(path, "is not a valid label key", VALUE_CURE, shown(key))
 
 
 def _toleration(toleration: Mapping[str, str]) -> Iterator[Fault]:
@@ -97,6 +99,8 @@ def _toleration(toleration: Mapping[str, str]) -> Iterator[Fault]:
     exists = toleration.get("operator") == "Exists"
     if exists and toleration.get("value"):
         cure = "remove the value, or write operator: Equal"
-        yield Fault(path, "has a value beside operator: Exists, which Kubernetes refuses", cure, toleration["value"])
+        yield Fault(
+            path, "has a value together with operator: Exists, which Kubernetes refuses", cure, toleration["value"]
+        )
     if not exists and not toleration.get("key") and not unknown and any(toleration.values()):
         yield Fault(path, "has no key", "name the key of the taint, or write operator: Exists")

@@ -1,11 +1,4 @@
-"""Default, least and largest resources of database containers (spec api 3.4.5).
-
-Defaults of Patroni (spec api 3.4.15).
-
-When clusters are taken to a newer major version (spec api 3.4.3).
-
-Defaults of connection poolers (spec api 3.4.14).
-"""
+"""Defaults and limits for resources, Patroni, major upgrades and poolers (spec api 3.4.3, 3.4.5, 3.4.14, 3.4.15)."""
 
 from __future__ import annotations
 
@@ -33,11 +26,11 @@ class PostgresPodResources(OptionSection):
     default_memory_limit: MemoryOrEmpty = option("")
     """Default memory limit, same scope as the request. Empty or `0` = none."""
     min_cpu_limit: CpuOrEmpty = option("")
-    """Least CPU limit of the database container: smaller and missing limits are raised, with the event
+    """Minimum CPU limit of the database container: smaller and missing limits are raised, with the event
     `ResourceLimits`. Empty for none.
     """
     min_memory_limit: MemoryOrEmpty = option("")
-    """Least memory limit of the database container: smaller and missing limits are raised, with the event
+    """Minimum memory limit of the database container: smaller and missing limits are raised, with the event
     `ResourceLimits`. Empty for none.
     """
     max_cpu_request: CpuOrEmpty = option("")
@@ -58,8 +51,8 @@ class MajorVersionUpgrade(OptionSection):
 
     major_version_upgrade_mode: Literal["off", "manual", "full"] = option("manual", schema_default=SAME, fallback=True)
     """`off`: operator never runs the upgrade script except for teams on the allow list; `manual`: a higher version in
-    the manifest triggers it; `full`: in addition clusters below `minimal_major_version` are taken to
-    `target_major_version` without touching the manifest. ConfigMap values are not checked; an unknown word behaves
+    the manifest triggers it; `full`: in addition clusters below `minimal_major_version` are upgraded to
+    `target_major_version` without touching the manifest. ConfigMap values are not checked; an unknown value behaves
     like `manual`.
     """
     major_version_upgrade_team_allow_list: list[str] = option([])

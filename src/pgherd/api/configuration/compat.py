@@ -1,8 +1,7 @@
-"""Converts the operator configuration between its two forms, and lists what a person should know about one.
+"""Conversion of the operator configuration between its two forms, and warnings about it.
 
-Conversion keeps the *meaning*: reading the result gives the same effective value of every option. The forms have
-different defaults (spec api 3.5), so an option that nobody wrote may have to be written out. What a form cannot express
-is returned as a list of :class:`~pgherd.errors.Fault`, never dropped in silence.
+Conversion preserves the effective value of every option. The forms have different defaults (spec api 3.5), so an unset
+option may have to be written explicitly. Values that a form cannot express are reported, never dropped silently.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ REMOVED_OPTIONS = frozenset(
         "resync_period_pod",
     }
 )
-"""Options of earlier releases of the reference that version 2 no longer has."""
+"""Options of earlier releases of the Zalando operator that version 2 no longer has."""
 RENAMED_OPTIONS = {"dns_name_format": "master_dns_name_format", "service_account_name": "pod_service_account_name"}
 """Options of its early releases, and their successors."""
 
@@ -57,7 +56,7 @@ def plain(value: Any) -> Any:
 
 
 def displayed(config: OperatorConfiguration, path: str) -> Any:
-    """The effective value for a person; credentials as ``<redacted>``."""
+    """The effective value for a user; credentials as ``<redacted>``."""
     value = value_of(config, path)
     if isinstance(value, SecretStr):
         return "<redacted>" if value.get_secret_value() else ""
@@ -67,7 +66,7 @@ def displayed(config: OperatorConfiguration, path: str) -> Any:
 def to_crd(
     config: OperatorConfiguration, name: str = "postgresql-operator-configuration", namespace: str = ""
 ) -> tuple[dict[str, Any], list[Fault]]:
-    """An ``OperatorConfiguration`` object of the same meaning, and what it cannot say."""
+    """Return an equivalent ``OperatorConfiguration`` object and the values that it cannot express."""
     body: dict[str, Any] = {}
     losses: list[Fault] = []
     for path, option in all_options().items():
@@ -82,7 +81,7 @@ def to_crd(
         if text is None:
             continue
         if option.defaults.fallback and is_empty(option, text):
-            losses.append(Fault(path, "cannot be empty in this form", "its default will count", shown(text)))
+            losses.append(Fault(path, "cannot be empty in this form", "its default will apply", shown(text)))
             continue
         section = body.setdefault(option.section, {}) if option.section else body
         section[option.key] = text
@@ -111,24 +110,24 @@ def _not_given_back(config: OperatorConfiguration, body: Mapping[str, Any], repo
 
 @cache
 def _without_sections() -> OperatorConfiguration:
-    """What an empty object means."""
+    """Return the effective configuration of an empty object."""
     return parse_operator_configuration({"configuration": {}})
 
 
 @cache
 def _with_sections() -> OperatorConfiguration:
-    """What an object means in which every section is there and empty: all defaults of the schema."""
+    """Return the effective configuration when all sections are present but empty, so schema defaults apply."""
     sections: dict[str, dict[str, Any]] = {option.section: {} for option in all_options().values() if option.section}
     return parse_operator_configuration({"configuration": sections})
 
 
 def _schema_differs(option: Option, value: Any) -> bool:
-    """Whether the API server would fill in another value once the section is there."""
+    """True if the API server would fill in another value once the section is there."""
     return option.defaults.schema_default is not None and value != value_of(_with_sections(), option.path)
 
 
 def _keep_absent_sections_absent(config: OperatorConfiguration, body: dict[str, Any]) -> None:
-    """Write out what would otherwise change because a section is not there: its schema defaults do not apply then."""
+    """Add an empty section wherever an option relies on that section's schema defaults."""
     for path, option in all_options().items():
         absent = option.section and option.section not in body and option.defaults.crd
         if absent and value_of(config, path) != value_of(_without_sections(), path):
@@ -136,7 +135,7 @@ def _keep_absent_sections_absent(config: OperatorConfiguration, body: dict[str, 
 
 
 def to_configmap(config: OperatorConfiguration) -> tuple[dict[str, str], list[Fault]]:
-    """The ``data`` of a ConfigMap of the same meaning, and what it cannot say."""
+    """Return the ``data`` of an equivalent ConfigMap and the values that it cannot express."""
     defaults = default_configuration()
     data: dict[str, str] = {}
     losses: list[Fault] = []
@@ -155,7 +154,7 @@ def to_configmap(config: OperatorConfiguration) -> tuple[dict[str, str], list[Fa
 
 
 def _misread(data: Mapping[str, str], config: OperatorConfiguration) -> list[Fault]:
-    """What the text form would not give back."""
+    """Report options that change in a round trip through the ConfigMap form."""
     try:
         again = parse_configmap(data)
     except ManifestError as error:
@@ -190,14 +189,14 @@ def _pairs(value: Mapping[str, Any]) -> str | None:
 
 
 def _is_filled_in(config: OperatorConfiguration, option: Option) -> bool:
-    """Whether the value may be the API server's, which fills in the defaults of a section that is there."""
+    """True if the value may be the API server's, which fills in the defaults of a section that is there."""
     return option.defaults.schema_default is not None and value_of(config, option.path) == value_of(
         _with_sections(), option.path
     )
 
 
 def unhandled_options(config: OperatorConfiguration) -> list[Fault]:
-    """Options that somebody set, that ask for something, and that this release does not act upon yet."""
+    """Report options that are set but not implemented in this release."""
     out = []
     for path, option in all_options().items():
         gap = gap_of_option(path)
@@ -208,19 +207,17 @@ def unhandled_options(config: OperatorConfiguration) -> list[Fault]:
 
 
 def _counting_spaces(path: str, value: Any) -> list[Fault]:
-    """Pairs like ``when_deleted: delete`` in a ConfigMap, whose value is not the word that the writer meant."""
+    """Report ConfigMap pairs such as ``when_deleted: delete``, where the space becomes part of the value."""
     pairs = value.items() if isinstance(value, dict) else ()
     return [
-        Fault(
-            path, f"has a space beside the colon of {key.strip()}, which counts", f"write {key.strip()}:{text.strip()}"
-        )
+        Fault(path, f"has a significant space at the colon of {key.strip()}", f"write {key.strip()}:{text.strip()}")
         for key, text in pairs
         if isinstance(text, str) and (key != key.strip() or text != text.strip())
     ]
 
 
 def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = None) -> list[Fault]:
-    """What is worth a word, once per reading: deprecated options, options without effect, windows nobody can read.
+    """Return warnings about deprecated options, options without effect and invalid maintenance windows.
 
     ``content`` is the ``data`` of a ConfigMap or the ``configuration`` of an object, for the names of removed options.
     """

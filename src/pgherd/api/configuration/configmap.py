@@ -1,11 +1,11 @@
 """The ConfigMap form of the operator configuration: every option a flat key, every value a text (spec api 3.2).
 
-A key that is there with an empty value gives the zero value of its type, not the default. Unknown keys are ignored.
-A colon inside quotes does not end the key of a map; the reference stops there (spec api Q24). Enumerations with an
-unknown word act as the reference acts (see :data:`UNKNOWN_WORDS`).
+A key that is there with an empty value gives the zero value of its type, not the default. Unknown keys are ignored. A
+colon inside quotes does not end the key of a map; the Zalando operator stops there (spec api Q24). Enumerations with an
+unknown word act as the Zalando operator acts (see :data:`UNKNOWN_WORDS`).
 
-A space after a colon belongs to the value of a map, as the reference reads it: ``when_deleted: delete`` is not the word
-``delete``, so the claims are retained. Only ``infrastructure_roles_secrets`` is trimmed.
+A space after a colon belongs to the value of a map, as the Zalando operator reads it: ``when_deleted: delete`` is not
+the word ``delete``, so the claims are retained. Only ``infrastructure_roles_secrets`` is trimmed.
 :func:`pgherd.api.configuration.compat.notices` names such values.
 """
 
@@ -35,7 +35,7 @@ UNKNOWN_WORDS: Mapping[str, str] = {
     "storage_resize_mode": "pvc",
     "node_readiness_label_merge": "",
 }
-"""This form does not check the words of these options; an unknown one behaves like this."""
+"""Fallback values of the enumerations that this form does not validate."""
 
 ROLE_KEYS = ("secretname", "userkey", "passwordkey", "rolekey", "defaultuservalue", "defaultrolevalue")
 
@@ -121,7 +121,7 @@ _DECODERS: Mapping[Any, Callable[[str], Any]] = {
 
 
 def decode(option: Option, text: str) -> Any:
-    """The raw value of one option (notation of the CRD); raises ValueError with the cure."""
+    """The raw value of one option (notation of the CRD); raises ValueError with the fix."""
     annotation = option.field.annotation
     if option.key == "infrastructure_roles_secrets":
         return _decode_roles(text)
@@ -147,7 +147,7 @@ def keys() -> Mapping[str, Option]:
 def parse_configmap(data: Mapping[str, Any], source: str = "ConfigMap") -> OperatorConfiguration:
     """Read the ``data`` of a ConfigMap; ``source`` names it in messages.
 
-    Raises ManifestError with all faults at once.
+    Raises ManifestError with all errors at once.
     """
     raw = RawConfiguration({}, {})
     faults: list[Fault] = []

@@ -17,12 +17,12 @@ class General(OptionSection):
     """Top level of ``configuration``."""
 
     enable_crd_registration: bool = option(True, schema_default=SAME)
-    """Create the CRDs at start, or overwrite the spec of existing ones; their metadata is left alone. False: somebody
-    else maintains them.
+    """Create the CRDs at startup, or overwrite the spec of existing ones and keep their metadata. Set to false if the
+    CRDs are managed separately.
     """
     crd_categories: list[str] = option(["all"], fallback=True)
     """Categories of the CRDs that the operator registers (`kubectl get all`). An empty list means `all`; only a
-    ConfigMap can say none.
+    ConfigMap can specify none.
     """
     enable_lazy_spilo_upgrade: bool = option(False)
     """An image change rewrites only the StatefulSet; running pods keep the old image until something else recreates
@@ -48,68 +48,64 @@ class General(OptionSection):
     """
     kubernetes_use_configmaps: bool = option(True, schema_default=SAME)
     """Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false in Endpoints,
-    with a master service without selector. Scale clusters to one pod before a change: clusters of several are left as
-    they are, because their members would lose each other.
+    with a master service without selector. Scale clusters to one pod before a change: clusters with several pods are
+    left as they are, because their members would lose contact with each other.
     """
     docker_image: str = option("ghcr.io/zalando/spilo-18:4.1-p2", schema_default=SAME, fallback=True)
     """Spilo image for all database pods; the manifest field `dockerImage` wins."""
     workers: Annotated[UInt32, Field(ge=1)] = option(8, schema_default=SAME, fallback=True)
-    """Number of clusters that are worked on at the same time."""
+    """Number of clusters that are reconciled concurrently."""
     resync_period: Duration = duration("30m", schema_default=SAME, fallback=True)
-    """Interval between full looks at all clusters."""
+    """Interval between full reconciliations of all clusters."""
     repair_period: Duration = duration("5m", schema_default=SAME, fallback=True, state=State.NO_EFFECT)
-    """Interval between further looks at clusters whose last operation failed."""
+    """Interval between retries for clusters whose last operation failed."""
     enable_maintenance_windows: bool = option(True, schema_default=SAME)
-    """Master switch. False: windows from manifest and configuration are ignored, every moment counts as allowed."""
+    """If false, all maintenance windows are ignored and maintenance may run at any time."""
     maintenance_windows: list[WindowItem] = option([])
-    """Maintenance windows of clusters that have none of their own, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. What
-    waits for them says `maintenance_window_operations`. Entries that cannot be read are skipped with a notice.
+    """Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. `maintenance_window_operations` lists
+    the operations that wait for them. Invalid entries are skipped with a notice.
     """
     maintenance_window_operations: list[WindowOperation] = option(["upgrade", "node_departure"])
-    """What waits for a maintenance window, where there are any: `upgrade` of the major version, `node_departure`
-    (switchover away from a node that is drained), `rolling_update` (pods made anew), `restart` (of PostgreSQL, for a
-    parameter), `pooler_update` (pods of connection poolers). What is not in the list is done at once. The annotation
-    `pgherd.io/maintenance-until` on a cluster lets everything go on until the time that it names.
+    """Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),
+    `node_departure` (switchover away from a draining node), `rolling_update` (recreating pods), `restart` (of
+    PostgreSQL, for a parameter), `pooler_update` (recreating pooler pods). Other operations run immediately. The
+    annotation `pgherd.io/maintenance-until` on a cluster allows all operations until the given time.
     """
     max_updating_clusters: UInt32 = option(3, schema_default=SAME)
-    """How many clusters at a time take over what no manifest asked for: a changed configuration, a new release of the
-    operator. When one does not get well, the others wait until it is mended; a corrected configuration reaches it
-    first. 0: no limit.
+    """Maximum number of clusters that roll out a new operator configuration or release at the same time. If one stays
+    unhealthy, the others wait until it is fixed; it receives a corrected configuration first. 0: no limit.
     """
     enable_backup_proof: bool = option(False)
-    """Restore each new base backup into a volume of its own and examine it, at the times of `backup_proof_schedule`;
-    manifest `enableBackupProof` wins. Only pgherd's own image has the program for it. For that while each cluster needs
-    a volume more, as large as that of a member.
+    """Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof` wins.
+    Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
     """
     backup_proof_schedule: CronText = option("0 5 * * *", schema_default=SAME)
-    """Cron schedule, in UTC, at which the newest base backup is restored to prove it. Where it was proved already,
-    nothing is done.
-    """
+    """Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified is skipped."""
     enable_server_certificates: bool = option(False)
-    """Make a certificate for each cluster without a section `tls`, signed by an authority of the cluster's own, and
-    renew it without a restart; manifest `enableServerCertificate` wins. Clients verify the database with `ca.crt`
-    of the Secret `CLUSTER-certificate`, as operator and poolers do. Without it pods sign their certificates
-    themselves, which encrypts and proves nothing. Switched on, it makes the pods of existing clusters anew.
+    """Issue a certificate for each cluster without `tls`, signed by a per-cluster CA, and renew it without a restart;
+    manifest `enableServerCertificate` wins. Clients, poolers and the operator verify the server with `ca.crt` in the
+    Secret `CLUSTER-certificate`. If false, pods use self-signed certificates, which encrypt but do not authenticate.
+    Enabling this option recreates the pods of existing clusters.
     """
     set_memory_request_to_limit: bool = option(False)
     """Raise the memory request of every container that we build to its memory limit; `max_memory_request` still
-    counts afterwards.
+    applies afterwards.
     """
     enable_shm_volume: bool = option(True, schema_default=SAME)
     """Mount a memory-backed `/dev/shm` in the database container. A manifest can only switch it on."""
     sidecar_docker_images: StringMap = option({}, state=State.DEPRECATED)
     """Deprecated, use `sidecars`. Sidecar name to image, in every database pod, with the default resources."""
     sidecars: list[FreeContainer] = option([])
-    """Complete Kubernetes containers for every database pod, with name and image. On equal names the manifest wins,
+    """Complete Kubernetes containers forevery database pod, with name and image. On equal names the manifest wins,
     then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap; `enable_sidecars`
-    does not concern it.
+    does not affect it.
     """
     min_instances: Annotated[Int32, Field(ge=-1)] = option(-1, schema_default=SAME)
-    """Least number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
+    """Minimum number of members; -1 for none. A standby cluster that asks for 1 stays at 1. It wins over
     `max_instances`.
     """
     max_instances: Annotated[Int32, Field(ge=-1)] = option(-1, schema_default=SAME)
-    """Largest number of members; -1 for none. 0 is a real limit and scales everything to nothing."""
+    """Maximum number of members; -1 for none. 0 is a real limit and scales every cluster to zero."""
     ignore_instance_limits_annotation_key: str = option("")
     """Name of an annotation; clusters carrying it with value `true` are exempt from `min_instances` and
     `max_instances`. Empty = feature off.

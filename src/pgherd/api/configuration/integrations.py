@@ -1,7 +1,4 @@
-"""Cloud storage and credentials (spec api 3.4.8).
-
-The deprecated log shipping sidecar (spec api 3.4.13).
-"""
+"""Options for cloud storage, cloud credentials and the deprecated Scalyr sidecar (spec api 3.4.8, 3.4.13)."""
 
 from __future__ import annotations
 

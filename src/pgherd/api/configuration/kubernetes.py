@@ -52,7 +52,7 @@ class Kubernetes(OptionSection):
     """Make database, pooler and backup pods pass the restricted Pod Security Standard: not root (101:103 where no ids
     are set), no privilege escalation, no capabilities, seccomp RuntimeDefault, and for the database a read-only root
     file system with volumes at `/run` and `/tmp`, which needs pgherd's own image. Wins over `spilo_privileged`,
-    `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not count for clusters that were taken
+    `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not apply to clusters that were taken
     over from another operator; manifest `podSecurityRestricted` wins.
     """
     watched_namespace: str = option("")
@@ -71,18 +71,18 @@ class Kubernetes(OptionSection):
     """
     enable_network_policies: bool | None = option(None)
     """Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's API, and
-    `network_policy_clients` the database. `false` removes them again; while it is not set nobody looks at them.
+    `network_policy_clients` the database. `false` deletes the policies. If unset, existing policies are left alone.
     """
     network_policy_clients: list[str] = option([])
-    """Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers. Empty: everybody may."""
+    """Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers. Empty: no restriction."""
     network_policy_operators: list[str] = option([])
-    """Namespaces and address ranges that may reach all ports, beside the operator's namespace: monitoring, or an
-    operator outside of Kubernetes.
+    """Namespaces and address ranges that may reach all ports, in addition to the operator's namespace: monitoring, or
+    an operator outside of Kubernetes.
     """
     storage_resize_mode: Literal["ebs", "mixed", "pvc", "off"] = option("pvc", schema_default=SAME, fallback=True)
     """How a larger `volume.size` is applied. `pvc`: patch the PVC; `ebs`: resize the EBS volume and the file system
     directly; `mixed`: adjust size, type, iops and throughput through the AWS API, then patch the PVC; `off`:
-    nothing. ConfigMap values are not checked; unknown words behave like `pvc`.
+    nothing. ConfigMap values are not checked; unknown values behave like `pvc`.
     """
     enable_init_containers: bool = option(True, schema_default=SAME)
     """Allow `initContainers` in manifests. False: new clusters with them are refused, existing ones get a warning."""
@@ -97,7 +97,7 @@ class Kubernetes(OptionSection):
     (`postgresql`) and `{tprgroup}` (`acid.zalan.do`).
     """
     cluster_domain: str = option("cluster.local", schema_default=SAME, fallback=True)
-    """DNS domain of the Kubernetes cluster, for names in certificates that pgherd makes. The operator itself connects
+    """DNS domain of the Kubernetes cluster, for names in certificates that pgherd issues. The operator itself connects
     to the address of the leader's pod.
     """
     oauth_token_secret_name: NamespacedName = option(
@@ -111,7 +111,7 @@ class Kubernetes(OptionSection):
     and so on. Without namespace: the one of the operator.
     """
     infrastructure_roles_secrets: list[RoleDefinition] = option([])
-    """Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret, as `key:value` pairs
+    """Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as `key:value` pairs
     with commas between.
     """
     pod_role_label: str = option("spilo-role", schema_default=SAME, fallback=True)
@@ -119,8 +119,8 @@ class Kubernetes(OptionSection):
     objects.
     """
     cluster_labels: StringMap = option({"application": "spilo"}, schema_default=SAME, fallback=True)
-    """Labels put on all objects of a cluster and used in all selectors. They do not change under a cluster of several
-    pods.
+    """Labels put on all objects of a cluster and used in all selectors. A change is not applied to a cluster with
+    several pods.
     """
     inherited_labels: list[str] = option([])
     """Label keys copied from the `postgresql` object to child objects (not used in selectors)."""
@@ -135,11 +135,11 @@ class Kubernetes(OptionSection):
     cluster_name_label: str = option("cluster-name", schema_default=SAME, fallback=True)
     """Label whose value is the cluster name."""
     delete_annotation_date_key: str = option("")
-    """Name of an annotation that must hold today's date (`YYYY-MM-DD`, operator local time) at the moment of
+    """Name of an annotation that must hold today's date (`YYYY-MM-DD`, operator local time) at the time of
     deletion, else child objects are kept. Empty = check off.
     """
     delete_annotation_name_key: str = option("")
-    """Name of an annotation that must hold the cluster name at the moment of deletion, else child objects are kept.
+    """Name of an annotation that must hold the cluster name at the time of deletion, else child objects are kept.
     Empty = check off.
     """
     node_readiness_label: StringMap = option({})
@@ -148,7 +148,7 @@ class Kubernetes(OptionSection):
     """
     node_readiness_label_merge: ReadinessMerge = option("OR", missing="")
     """How node readiness labels join the required terms of a manifest: `OR` adds one more term, `AND` adds to every
-    term. Empty: the manifest alone counts.
+    term. Empty: only the manifest's terms apply.
     """
     custom_pod_annotations: StringMap = option({})
     """Annotations for database, pooler and backup pods; manifest `podAnnotations` override per key."""
@@ -175,7 +175,7 @@ class Kubernetes(OptionSection):
     pod_management_policy: Literal["ordered_ready", "parallel"] = option(
         "ordered_ready", schema_default=SAME, fallback=True
     )
-    """Whether a StatefulSet starts its pods one after another or all at once."""
+    """`ordered_ready` starts the pods of a cluster one at a time, `parallel` all at once."""
     persistent_volume_claim_retention_policy: StringMap = option(
         {"when_deleted": "retain", "when_scaled": "retain"}, missing={}
     )
@@ -194,6 +194,6 @@ class Kubernetes(OptionSection):
     prepared databases.
     """
     enable_finalizers: bool = option(False)
-    """Hold the deletion of a `postgresql` object back with the finalizer `postgres-operator.acid.zalan.do` until its
-    child objects are gone. False takes the finalizer away again.
+    """Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do` until its child
+    objects are deleted. False removes the finalizer.
     """

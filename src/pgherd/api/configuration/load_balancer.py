@@ -22,15 +22,15 @@ class LoadBalancer(OptionSection):
     enable_replica_pooler_load_balancer: bool = option(False)
     """Type LoadBalancer for the replica pooler service unless the manifest says otherwise."""
     enable_master_node_port: bool = option(False)
-    """Type NodePort for the master service unless the manifest says otherwise; beats LoadBalancer. The port is chosen
-    by Kubernetes.
+    """Type NodePort for the master service unless the manifest says otherwise; overrides LoadBalancer. The port is
+    chosen by Kubernetes.
     """
     enable_master_pooler_node_port: bool = option(False)
-    """Type NodePort for the master pooler service unless the manifest says otherwise; beats LoadBalancer."""
+    """Type NodePort for the master pooler service unless the manifest says otherwise; overrides LoadBalancer."""
     enable_replica_node_port: bool = option(False)
-    """Type NodePort for the replica service unless the manifest says otherwise; beats LoadBalancer."""
+    """Type NodePort for the replica service unless the manifest says otherwise; overrides LoadBalancer."""
     enable_replica_pooler_node_port: bool = option(False)
-    """Type NodePort for the replica pooler service unless the manifest says otherwise; beats LoadBalancer."""
+    """Type NodePort for the replica pooler service unless the manifest says otherwise; overrides LoadBalancer."""
     custom_service_annotations: StringMap = option({})
     """Annotations of all database and pooler services; `serviceAnnotations` and the ones by role of a manifest win.
     """

@@ -20,9 +20,9 @@ class LogicalBackup(OptionSection):
     logical_backup_docker_image: str = option(
         "ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1", schema_default=SAME, fallback=True
     )
-    """Image of the backup job. `pgherd/postgres` makes dumps, too."""
+    """Image of the backup job. `pgherd/postgres` also works."""
     logical_backup_format: Literal["sql", "databases"] = option("sql", schema_default=SAME)
-    """`sql`: one file by `pg_dumpall`. `databases`: one file for each database, several made at once, in the form that
+    """`sql`: one file by `pg_dumpall`. `databases`: one file for each database, dumped in parallel, in the form that
     `pg_restore` reads, and one with roles (`LOGICAL_BACKUP_FORMAT`; only with pgherd's own image).
     """
     logical_backup_provider: Literal["az", "gcs", "s3"] = option("s3", schema_default=SAME, fallback=True)
@@ -49,7 +49,7 @@ class LogicalBackup(OptionSection):
     """`LOGICAL_BACKUP_S3_SSE` (provider `s3`); server-side encryption mode, empty = none."""
     logical_backup_s3_retention_time: str = option("")
     """`LOGICAL_BACKUP_S3_RETENTION_TIME`, e.g. `3 days`; manifest `logicalBackupRetention` wins. Empty = keep all.
-    The reference's image heeds it with the provider `s3` only.
+    The Zalando operator's image applies it with the provider `s3` only.
     """
     logical_backup_google_application_credentials: str = option("")
     """`LOGICAL_BACKUP_GOOGLE_APPLICATION_CREDENTIALS` when not empty (provider `gcs`)."""

@@ -1,8 +1,7 @@
-"""The operator configuration, complete and typed: what every other part of the program asks for its settings.
+"""The complete, typed operator configuration.
 
-``config.kubernetes.pod_role_label``, ``config.docker_image``: every option has its effective value, wherever it comes
-from. Where it comes from is kept beside it (:attr:`OperatorConfiguration.origins`), so that ``pgherd config show`` can
-say why.
+Every option holds its effective value, as in ``config.kubernetes.pod_role_label``.
+:attr:`OperatorConfiguration.origins` records the source of each value for ``pgherd config show``.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ class Origin(Enum):
     GIVEN = "given"
     """Written in the configuration object."""
     SCHEMA_DEFAULT = "default of the CRD"
-    """Its section is there, the key is not: the API server fills it in."""
+    """The section is present without this key, so the API server filled it in."""
     BUILT_IN = "built-in default"
     """Nothing was given."""
     EMPTY_REPLACED = "built-in default, in place of an empty value"
@@ -48,15 +47,15 @@ class OperatorConfiguration(General):
     """All options with their effective values. Sections are named as in the CRD."""
 
     users: Users = Field(default_factory=Users)
-    """Roles of the database system, and how their passwords rotate."""
+    """System roles and password rotation."""
     major_version_upgrade: MajorVersionUpgrade = Field(default_factory=MajorVersionUpgrade)
-    """When clusters are taken to a newer major version."""
+    """Policy for major version upgrades."""
     kubernetes: Kubernetes = Field(default_factory=Kubernetes)
     """How clusters are laid out on Kubernetes."""
     postgres_pod_resources: PostgresPodResources = Field(default_factory=PostgresPodResources)
-    """Default, least and largest resources of database containers."""
+    """Default, minimum and maximum resources of database containers."""
     timeouts: Timeouts = Field(default_factory=Timeouts)
-    """How long the operator waits, and how often it looks."""
+    """Timeouts and polling intervals."""
     load_balancer: LoadBalancer = Field(default_factory=LoadBalancer)
     """Services, load balancers and their host names."""
     aws_or_gcp: AwsOrGcp = Field(default_factory=AwsOrGcp)
@@ -64,7 +63,7 @@ class OperatorConfiguration(General):
     logical_backup: LogicalBackup = Field(default_factory=LogicalBackup)
     """The logical backup job."""
     debug: Debug = Field(default_factory=Debug)
-    """Switches for looking into the operator."""
+    """Debugging options."""
     teams_api: TeamsApi = Field(default_factory=TeamsApi)
     """Human roles from the Teams API and from `PostgresTeam` objects."""
     logging_rest_api: LoggingRestApi = Field(default_factory=LoggingRestApi)
@@ -86,7 +85,7 @@ class OperatorConfiguration(General):
 
     @property
     def source(self) -> str:
-        """The object it was read from, as a person would name it; empty for the built-in defaults."""
+        """Display name of the source object; empty for the built-in defaults."""
         return self._source
 
     def with_origins(self, origins: Mapping[str, Origin], source: str) -> OperatorConfiguration:

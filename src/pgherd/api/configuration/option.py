@@ -1,4 +1,4 @@
-"""What an option of the operator configuration is, apart from its type: its defaults.
+"""Declaration of options, their defaults, and the base class of sections.
 
 There are three layers in the CRD form (spec api 3.3), and one built-in value in the ConfigMap form:
 
@@ -11,7 +11,7 @@ There are three layers in the CRD form (spec api 3.3), and one built-in value in
 
 Values are in the notation of the CRD (durations as text); the model's fields hold the typed value.
 
-The base of the sections of the operator configuration.
+Every section derives from :class:`OptionSection`.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ SAME = _SameAsDefault()
 
 
 class State(Enum):
-    """Whether setting an option does anything (spec api 3.6)."""
+    """Support status of an option (spec api 3.6)."""
 
     ACTIVE = "active"
     DEPRECATED = "deprecated"
@@ -99,4 +99,4 @@ class OptionSection(ApiModel):
 
 
 ReadinessMerge = Annotated[Literal["AND", "OR", ""], Schema({"enum": ["AND", "OR"]})]
-"""Empty: the readiness expressions give way to the manifest's own terms; the schema lets nobody write that."""
+"""Empty means that the manifest's terms replace the readiness expressions. The schema does not accept it."""

@@ -1,4 +1,4 @@
-"""The list of all options of the operator configuration, made from the models."""
+"""The list of all options of the operator configuration, generated from the models."""
 
 from __future__ import annotations
 

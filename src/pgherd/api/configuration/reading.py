@@ -45,7 +45,7 @@ def default_configuration() -> OperatorConfiguration:
 
 
 def is_empty(option: Option, raw: Any) -> bool:
-    """Whether a value in the notation of the CRD is empty in Go's sense; for a duration that is zero."""
+    """True if a value in the notation of the CRD is empty in Go's sense; for a duration that is zero."""
     if option.field.annotation is timedelta and isinstance(raw, str):
         try:
             return parse_duration(raw) == timedelta()
@@ -96,7 +96,7 @@ def _raw(configuration: Mapping[str, Any]) -> RawConfiguration:
 def parse_operator_configuration(obj: Mapping[str, Any]) -> OperatorConfiguration:
     """Read an ``OperatorConfiguration`` object.
 
-    Raises ManifestError with all faults at once. Unknown keys are ignored, as an API server prunes them.
+    Raises ManifestError with all errors at once. Unknown keys are ignored, as an API server prunes them.
     """
     subject = subject_of(obj, KIND)
     configuration = obj.get("configuration") if isinstance(obj, Mapping) else None
@@ -122,7 +122,7 @@ def parse_operator_configuration(obj: Mapping[str, Any]) -> OperatorConfiguratio
 
 
 def consistency_faults(config: OperatorConfiguration, prefix: str) -> list[Fault]:
-    """What stops the reference at its start in both forms: contradictions and definitions that cannot be read.
+    """Report contradictions and invalid definitions, which stop the Zalando operator at startup.
 
     ``prefix`` is ``configuration.`` or ``data.``; paths of the latter are bare keys (spec api 3.1, 3.2, 3.3).
     """
@@ -137,7 +137,7 @@ def consistency_faults(config: OperatorConfiguration, prefix: str) -> list[Fault
         out.append(Fault(where, "is the superuser's name, too", cure, config.users.super_username))
     if config.resync_period <= timedelta():
         shown_period = format_duration(config.resync_period)
-        out.append(Fault(f"{prefix}resync_period", "leaves no pause between two looks", "write 30m", shown_period))
+        out.append(Fault(f"{prefix}resync_period", "must be greater than zero", "write 30m", shown_period))
     for key, kind in DEFINITIONS.items():
         if reason := _definition_fault(getattr(config.kubernetes, key), kind):
             out.append(Fault(path("kubernetes", key), reason, f"write a whole {kind} as YAML or JSON"))
@@ -159,7 +159,7 @@ def _definition_fault(text: str, kind: str) -> str:
 def overridden(config: OperatorConfiguration, values: Mapping[str, Any]) -> OperatorConfiguration:
     """The configuration with some options set from outside, by path: ``{"kubernetes.watched_namespace": "*"}``.
 
-    Values are in the notation of the CRD. Raises ManifestError with all faults, KeyError for an unknown path.
+    Values are in the notation of the CRD. Raises ManifestError with all errors, KeyError for an unknown path.
     """
     changes: dict[str, dict[str, Any]] = {}
     faults: list[Fault] = []

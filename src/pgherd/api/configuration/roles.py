@@ -1,9 +1,4 @@
-"""Roles of the database system, and how their passwords rotate (spec api 3.4.2).
-
-Human roles from the Teams API and from ``PostgresTeam`` objects (spec api 3.4.11).
-
-A reference to a Secret that defines a role for every cluster (spec api 3.4.4, 4.3).
-"""
+"""Options for system, team and infrastructure roles (spec api 3.4.2, 3.4.4, 3.4.11, 4.3)."""
 
 from __future__ import annotations
 
@@ -72,12 +67,12 @@ class TeamsApi(OptionSection):
     """Teams whose members become superusers in every cluster."""
     enable_postgres_team_crd: bool = option(False, schema_default=True)
     """Watch `PostgresTeam` objects and honour additional teams and members. The PostgresTeam CRD must be installed
-    beforehand; the operator does not register it.
+    first; the operator does not register it.
     """
     enable_postgres_team_crd_superusers: bool = option(False)
     """Honour `additionalSuperuserTeams` as well."""
     enable_team_member_deprecation: bool = option(False)
-    """Rename roles of former team members by appending `role_deletion_suffix` and revoke LOGIN; undo this when the
+    """Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN; undo this when the
     member returns.
     """
     role_deletion_suffix: str = option("_deleted", schema_default=SAME, fallback=True)

@@ -1,9 +1,4 @@
-"""How long the operator waits, and how often it looks (spec api 3.4.6).
-
-The HTTP interface (spec api 3.4.12).
-
-Switches for looking into the operator (spec api 3.4.10).
-"""
+"""Options of the operator process: timeouts, HTTP API and debugging (spec api 3.4.6, 3.4.10, 3.4.12)."""
 
 from __future__ import annotations
 
@@ -24,9 +19,9 @@ class Timeouts(OptionSection):
     pod_deletion_wait_timeout: Duration = duration("10m", schema_default=SAME, fallback=True)
     """Time to wait for a deleted pod to disappear."""
     ready_wait_interval: Duration = duration("4s", schema_default=SAME, fallback=True, state=State.NO_EFFECT)
-    """No effect; the environment variable `CRD_READY_WAIT_INTERVAL` counts."""
+    """No effect; use the environment variable `CRD_READY_WAIT_INTERVAL`."""
     ready_wait_timeout: Duration = duration("30s", schema_default=SAME, fallback=True, state=State.NO_EFFECT)
-    """No effect; the environment variable `CRD_READY_WAIT_TIMEOUT` counts."""
+    """No effect; use the environment variable `CRD_READY_WAIT_TIMEOUT`."""
     patroni_api_check_interval: Duration = duration("1s", schema_default=SAME, fallback=True)
     """Pause between retries of a Patroni REST call."""
     patroni_api_check_timeout: Duration = duration("5s", schema_default=SAME, fallback=True)

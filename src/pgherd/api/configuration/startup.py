@@ -1,4 +1,4 @@
-"""How the operator is started: the reference's flags and environment variables, and what they mean (spec api 3.8, 3.9).
+"""Flags and environment variables compatible with the Zalando operator (spec api 3.8, 3.9).
 
 Invariant: an option that a flag or a variable sets at the start wins over the configuration, also after the
 configuration is read again. It shows as :attr:`~pgherd.api.configuration.operator_configuration.Origin.OVERRIDDEN`.
@@ -28,9 +28,7 @@ class StartupOption:
 
 
 FLAGS = (
-    StartupOption(
-        "kubeconfig", "file with the credentials of a Kubernetes cluster; counts without `-outofcluster`, too"
-    ),
+    StartupOption("kubeconfig", "kubeconfig file; also applies without `-outofcluster`"),
     StartupOption("outofcluster", "never use the service account of a pod", "false", takes_value=False),
     StartupOption(
         "nodatabaseaccess",
@@ -48,10 +46,10 @@ FLAGS = (
         forced=False,
         takes_value=False,
     ),
-    StartupOption("kubeqps", "requests per second to the API server", "50 (the reference: 10)"),
-    StartupOption("kubeburst", "requests to the API server that may come at once", "100 (the reference: 20)"),
+    StartupOption("kubeqps", "requests per second to the API server", "50 (the Zalando operator: 10)"),
+    StartupOption("kubeburst", "maximum burst of requests to the API server", "100 (the Zalando operator: 20)"),
 )
-"""Of ``pgherd run``; one or two dashes."""
+"""Flags of ``pgherd run``, accepted with one or two dashes."""
 
 VARIABLES = (
     StartupOption("POSTGRES_OPERATOR_CONFIGURATION_OBJECT", "name of the `OperatorConfiguration` to use"),
@@ -65,11 +63,11 @@ VARIABLES = (
     ),
     StartupOption("SCALYR_API_KEY", "overrides `scalyr_api_key` (deprecated)", option="scalyr.scalyr_api_key"),
     StartupOption(
-        "CRD_READY_WAIT_TIMEOUT", "how long a registered CRD may take to be served", "60s (the reference: 30s)"
+        "CRD_READY_WAIT_TIMEOUT", "how long a registered CRD may take to be served", "60s (the Zalando operator: 30s)"
     ),
-    StartupOption("CRD_READY_WAIT_INTERVAL", "how often is asked meanwhile", "100ms (the reference: 4s)"),
+    StartupOption("CRD_READY_WAIT_INTERVAL", "polling interval during that wait", "100ms (the Zalando operator: 4s)"),
     StartupOption("ENABLE_JSON_LOGGING", "`true`: JSON log lines, also on a terminal", "JSON unless on a terminal"),
-    StartupOption("LOG_NOQUOTE", "any value: log lines of text, also where nobody looks at a terminal"),
+    StartupOption("LOG_NOQUOTE", "any value: plain text logs, even without a terminal"),
 )
 """Nothing else in the environment overrides an option."""
 
@@ -85,14 +83,14 @@ def overrides(environment: Mapping[str, str], flags: Iterable[str] = ()) -> dict
 
 @dataclass(frozen=True)
 class DefinitionWait:
-    """How long a registered CRD may take, and how often is asked; seconds."""
+    """Timeout and polling interval, in seconds, for a registered CRD to be served."""
 
     timeout: float = 60.0
     interval: float = 0.1
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str]) -> DefinitionWait:
-        """Raises ManifestError for a value that is no Go duration above zero, as the reference does."""
+        """Raises ManifestError for a value that is no Go duration above zero, as the Zalando operator does."""
         faults: list[Fault] = []
         timeout = _seconds("CRD_READY_WAIT_TIMEOUT", environment, cls.timeout, faults)
         interval = _seconds("CRD_READY_WAIT_INTERVAL", environment, cls.interval, faults)
@@ -108,7 +106,7 @@ def _seconds(name: str, environment: Mapping[str, str], default: float, faults: 
     try:
         duration = parse_duration(text)
     except ValueError as error:
-        faults.append(Fault(name, f"is no duration: {error}", "write one like 30s", text))
+        faults.append(Fault(name, f"is not a duration: {error}", "write one like 30s", text))
         return default
     if duration <= timedelta():
         faults.append(Fault(name, "must be above zero", "write a duration like 30s", text))

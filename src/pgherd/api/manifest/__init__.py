@@ -1,1 +1,1 @@
-"""The ``postgresql`` and ``PostgresTeam`` resources, one file per section, and what can be wrong with them."""
+"""Models and validation of the ``postgresql`` and ``PostgresTeam`` resources."""

@@ -1,9 +1,9 @@
-"""What no schema can check (spec api 2.2, 2.7): names, roles, containers.
+"""Checks that a schema cannot express (spec api 2.2, 2.7): names, roles, containers.
 
-Three answers, by consequence:
+Problems fall into three groups, by consequence:
 
 * :func:`name_faults`: the cluster is not managed, status ``Invalid``;
-* :func:`check_postgresql`: creating or changing the cluster fails until it is mended;
+* :func:`check_postgresql`: creating or changing the cluster fails until it is fixed;
 * :func:`pgherd.desired.advice.advice.advice`: the cluster works, and a part of the manifest is skipped or corrected.
 """
 
@@ -41,8 +41,8 @@ def name_faults(postgresql: Postgresql, config: OperatorConfiguration) -> list[F
 def check_postgresql(postgresql: Postgresql, config: OperatorConfiguration, *, created: bool = False) -> list[Fault]:
     """Everything that makes creating or changing this cluster fail, all at once.
 
-    ``created``: its StatefulSet exists. A name that no Service or pod can have, and containers that are switched off,
-    keep a new cluster from being made (spec api 2.2, 2.7); an existing one goes on.
+    ``created`` is true if the StatefulSet exists. An unusable name or disabled containers prevent the creation of a
+    cluster, but do not affect an existing one (spec api 2.2, 2.7).
     """
     new: tuple[Fault, ...] = ()
     if not created:
@@ -55,7 +55,7 @@ def _roles(postgresql: Postgresql) -> Iterator[Fault]:
         path = path_of(("spec", "users", name))
         if not ROLE_NAME.fullmatch(name):
             cure = "use lower-case letters, digits, - and _; a dot separates a namespace"
-            yield Fault(path, "is not a role name; no role of this cluster can be made", cure)
+            yield Fault(path, "is not a role name; no role of this cluster can be created", cure)
         upper = {flag.upper() for flag in flags}
         for flag in sorted(upper):
             if f"NO{flag}" in upper:
@@ -80,7 +80,7 @@ def _sources(postgresql: Postgresql) -> Iterator[Fault]:
     """A clone may become a standby cluster later, and keeps its section."""
     clone = postgresql.spec.clone
     if clone is not None and clone.cluster and postgresql.spec.standby is not None:
-        problem = "does not count beside spec.standby: a new cluster gets its data from one of them"
+        problem = "cannot be combined with spec.standby: a new cluster has only one data source"
         yield Fault("spec.clone", problem, "remove one of the two sections")
 
 
@@ -117,4 +117,4 @@ def _quantities(postgresql: Postgresql) -> Iterator[Fault]:
         try:
             quantity.parse(text)
         except ValueError:
-            yield Fault(path, "is not an amount that Kubernetes knows", "write for example 10Gi", shown(text))
+            yield Fault(path, "is not a valid Kubernetes quantity", "write for example 10Gi", shown(text))

@@ -13,7 +13,7 @@ from pgherd.api.types import DNS_LABEL, SecretText, Timestamp, Uuid
 
 
 class Clone(ApiModel):
-    """Bootstrap from another cluster, once, when the data directory is made."""
+    """Bootstrap from another cluster, once, when the data directory is created."""
 
     cluster: str
     """Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the same namespace
@@ -26,11 +26,11 @@ class Clone(ApiModel):
     s3_force_path_style: bool | None = None
     """`CLONE_AWS_S3_FORCE_PATH_STYLE` as `1` or `0`."""
     s3_secret_access_key: SecretText | None = None
-    """`CLONE_AWS_SECRET_ACCESS_KEY`. Stands in clear text in the manifest; prefer `pod_environment_secret`."""
+    """`CLONE_AWS_SECRET_ACCESS_KEY`. Stored in clear text in the manifest; prefer `pod_environment_secret`."""
     s3_wal_path: str | None = None
     """Full WAL path: `CLONE_WALE_S3_PREFIX`."""
     timestamp: Timestamp | None = None
-    """Restore from the archive up to this moment (exclusive), with a numeric UTC offset, e.g.
+    """Restore from the archive up to this point in time (exclusive), with a numeric UTC offset, e.g.
     `2026-05-04T10:00:00+00:00`. Absent: copy the running source.
     """
     uid: Uuid | None = None

@@ -1,7 +1,4 @@
-"""Requests and limits, the same structure for database, pooler and sidecar containers (spec api 2.5.4, 2.6.1).
-
-Further containers of the database pods (spec api 2.5.12).
-"""
+"""Container resources and sidecars (spec api 2.5.4, 2.5.12, 2.6.1)."""
 
 from __future__ import annotations
 
@@ -35,7 +32,7 @@ class Resources(ApiModel):
 
 
 class Sidecar(ApiModel):
-    """One container beside the database."""
+    """An additional container in the database pod."""
 
     command: list[str] | None = None
     """Entry point."""

@@ -1,9 +1,7 @@
-"""Databases with owner, reader and writer roles, schemas and extensions (spec api 2.5.6, 4.5).
+"""Prepared databases, grants, and the removal of roles and databases (spec api 2.5.6, 4.5).
 
-Who may do what in which database, and what becomes of roles and databases that leave the manifest.
-
-Neither section exists in the reference. Without them everything is as there: only prepared databases come with
-privileges, and nothing is taken away or dropped.
+``grants`` and ``removal`` are pgherd extensions. Without them, only prepared databases get privileges and nothing is
+revoked or dropped, as with the Zalando operator.
 """
 
 from __future__ import annotations
@@ -43,7 +41,7 @@ Privilege = Literal[
     "SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER",
     "USAGE", "CREATE", "CONNECT", "TEMPORARY",
 ]  # fmt: skip
-"""PostgreSQL's words."""
+"""Privilege names as in ``GRANT``."""
 
 RemovalAction = Literal["keep", "disable", "drop"]
 
@@ -52,29 +50,29 @@ class Grant(ApiModel):
     """Privileges of one role: on tables, on a schema, or on a database."""
 
     role: str
-    """Who gets them: a role of this cluster, with or without a login."""
+    """Role that receives the privileges: any role of this cluster, with or without LOGIN."""
     database: str
     """The database. Without `schema` the privileges are on the database itself: CONNECT, CREATE, TEMPORARY."""
     privileges: list[Privilege]
-    """What the role may do."""
+    """Privileges to grant."""
     schema_: str | None = Field(default=None, alias="schema")
     """The schema. Without `tables` the privileges are on the schema itself: CREATE, USAGE."""
     tables: list[str] | None = None
-    """Tables and views of the schema. `*` means all, also those that are made later. The role may then use the schema,
-    and with INSERT or UPDATE on all tables their sequences.
+    """Tables and views of the schema. `*` means all, including those created later. The role also gets USAGE on the
+    schema. INSERT or UPDATE on all tables includes the use of their sequences.
     """
 
 
 class Removal(ApiModel):
-    """What happens to roles and databases that this manifest named and names no more."""
+    """Policy for roles and databases that are removed from the manifest."""
 
     roles: RemovalAction | None = None
-    """`keep` (default): nothing. `disable`: they cannot log in any more. `drop`: they are dropped, and what they own
-    goes to the owner of its database. Roles that a person made are never touched.
+    """`keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role and reassigns its
+    objects to the owner of each database. Roles created by hand are never changed.
     """
     databases: RemovalAction | None = None
-    """`keep` (default): nothing. `disable`: nobody can connect any more, the data stay. `drop`: those are dropped that
-    `destroyDataOf` names, too. Databases that a person made are never touched.
+    """`keep` (default) leaves the database unchanged. `disable` refuses connections and keeps the data. `drop` drops
+    the database if `destroyDataOf` also lists it. Databases created by hand are never changed.
     """
     destroy_data_of: list[str] | None = Field(default=None, alias="destroyDataOf")
-    """Databases that may be dropped with all their data. Each has to be written here."""
+    """Databases that may be dropped with all their data. Each has to be listed by name."""

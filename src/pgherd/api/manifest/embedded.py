@@ -5,10 +5,10 @@ They stay plain dicts, checked and pruned against the published definitions (``d
 
 * as an API server does with a structural schema: types, required keys, patterns are checked, unknown keys and nulls are
   dropped, declared defaults are filled in;
-* loosely, as the reference's decoder does with ``volumeSource``, which no schema checks: keys are matched without
-  regard to case (spec api Q29), no defaults.
+* loosely, as the Zalando operator's decoder does with ``volumeSource``, which no schema checks: keys are matched
+  without regard to case (spec api Q29), no defaults.
 
-Embedded Kubernetes objects as field types: plain dicts, checked by the published definitions.
+The field types at the end of this module carry these marks.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from pgherd.fields.paths import SENSITIVE, shown
 
 @cache
 def _compiled(pattern: str) -> re.Pattern[str]:
-    """As Go reads it: ASCII, and `$` only at the very end."""
+    """Compile a pattern with Go's semantics: ASCII classes, and `$` only at the very end."""
     expression = pattern[:-1] + r"\Z" if pattern.endswith("$") else pattern
     return re.compile(expression.replace(r"\s", r"[\t\n\f\r ]"), re.ASCII)
 
@@ -62,9 +62,9 @@ def inlined(node: Mapping[str, Any]) -> dict[str, Any]:
 
 @dataclass
 class _Decoder:
-    """One walk through one value; faults have paths relative to where the walk began.
+    """One walk through one value; errors have paths relative to where the walk began.
 
-    ``late`` faults are those that an API server does not notice although a schema is there: 32-bit overflow.
+    ``late`` errors are those that an API server does not notice although a schema is there: 32-bit overflow.
     """
 
     loosely: bool
@@ -78,7 +78,7 @@ class _Decoder:
         faults.append(Fault(path, text, cure, "<redacted>" if hide else shown(value)))
 
     def misplaced(self, path: str, text: str, cure: str, value: Any) -> None:
-        """A scalar where something composite should be: it may be a secret in the wrong place, so only its type."""
+        """Report a scalar in place of a list or object. Only its type is shown, because it may be a secret."""
         self.faults.append(Fault(path, text, cure, type_name(value)))
 
     def walk(self, node: Mapping[str, Any], value: Any, path: str) -> Any:
@@ -108,7 +108,7 @@ class _Decoder:
         return value
 
     def rules(self, node: Mapping[str, Any], value: Any, path: str) -> None:
-        """What a schema may say about a scalar besides its type."""
+        """Check the pattern, enum and bounds of a scalar."""
         if "pattern" in node and isinstance(value, str) and not _compiled(node["pattern"]).search(value):
             self.fault(path, "does not match the accepted pattern", f"write something like {node['pattern']}", value)
         if "enum" in node and value not in node["enum"]:
@@ -178,7 +178,7 @@ class _Decoder:
 
 
 def check(schema: Mapping[str, Any], value: Any) -> list[Fault]:
-    """All faults that an API server finds with a structural schema; paths are relative to ``value``."""
+    """All errors that an API server finds with a structural schema; paths are relative to ``value``."""
     decoder = _Decoder(loosely=False, sensitive=False)
     decoder.walk(schema, value, "")
     return decoder.faults
@@ -188,7 +188,7 @@ def check(schema: Mapping[str, Any], value: Any) -> list[Fault]:
 class K8s:
     """Mark of a ``dict`` field: ``Annotated[dict[str, Any], K8s("EnvVar")]``.
 
-    ``stored`` is false for objects that the API server does not check: their faults make the stored resource invalid
+    ``stored`` is false for objects that the API server does not check: their errors make the stored resource invalid
     (spec api 2.3, layer 2).
     """
 

@@ -1,4 +1,4 @@
-"""What a field of ``postgresql`` means when it is absent.
+"""Defaults of absent ``postgresql`` fields.
 
 Either an option of the operator configuration decides (:data:`OPTIONS`), or there is a fixed meaning
 (:data:`MEANINGS`); a field in neither list is then simply off, empty or left to Kubernetes. Paths carry no list marks.
@@ -59,10 +59,10 @@ OPTIONS: Mapping[str, str] = {
 
 MEANINGS: Mapping[str, str] = {
     "spec.additionalVolumes.targetContainers": "the database container only",
-    "spec.allowedSourceRanges": "127.0.0.1/32, so that a load balancer lets nobody in",
+    "spec.allowedSourceRanges": "127.0.0.1/32, so that a load balancer admits no clients",
     "spec.clone.s3_wal_path": "derived from wal_s3_bucket, wal_gs_bucket or wal_az_storage_account",
     "spec.fastFailover": "false",
-    "spec.enableConnectionPooler": "a pooler runs if connectionPooler is there",
+    "spec.enableConnectionPooler": "a pooler runs if connectionPooler is present",
     "spec.masterNodePort": "Kubernetes chooses",
     "spec.masterPoolerNodePort": "Kubernetes chooses",
     "spec.patroni.initdb": "auth-host: scram-sha-256 and auth-local: trust",

@@ -1,4 +1,4 @@
-"""Names that a cluster can have, because its Services and pods are named after it (spec api 2.2).
+"""Rules for cluster names, from which the names of Services and pods are derived (spec api 2.2).
 
 The name of a Service is a DNS label of at most 63 characters. A cluster has two Services: one with its own name, one
 with ``-repl`` after it. The value of a label may have 63 characters, too, and Kubernetes adds 11 to the name of a
@@ -20,15 +20,15 @@ LONGEST_SERVICE_NAME = 63
 LONGEST_LABEL = 63
 REVISION = 11
 LONGEST_NAME = LONGEST_LABEL - REVISION
-"""Of a new cluster."""
+"""Maximum name length of a new cluster."""
 LONGEST_NAME_OF_SERVICES = LONGEST_SERVICE_NAME - len("-repl")
 
 
 def service_name_faults(name: str) -> list[Fault]:
-    """Why the Services of a cluster of this name cannot be made."""
+    """Return the errors that prevent creating Services for a cluster of this name."""
     out = []
     if len(name) > LONGEST_NAME_OF_SERVICES:
-        problem = f"is too long: its Service {name}-repl could not be made"
+        problem = f"is too long: its Service {name}-repl cannot be created"
         out.append(Fault("metadata.name", problem, f"use at most {LONGEST_NAME} characters"))
     if not DNS_LABEL.fullmatch(name):
         cure = f"use lower-case letters, digits and -, with a letter first, for example {usable_name(name)}"
@@ -37,7 +37,7 @@ def service_name_faults(name: str) -> list[Fault]:
 
 
 def new_name_faults(name: str) -> list[Fault]:
-    """Why no cluster of this name can be made."""
+    """Return the errors that prevent creating a cluster of this name."""
     faults = service_name_faults(name)
     if LONGEST_NAME < len(name) <= LONGEST_NAME_OF_SERVICES:
         problem = f"is too long: Kubernetes would refuse its pods, whose labels hold the name and {REVISION} characters"
@@ -46,7 +46,7 @@ def new_name_faults(name: str) -> list[Fault]:
 
 
 def name_of_copy(cluster: str, suffix: str) -> str:
-    """The usual name of a cluster that is made from another: ``acid-shop-then``. A long name is cut and gets a hash."""
+    """Return the default name of a clone, such as ``acid-shop-then``. A long name is truncated and hashed."""
     if len(cluster) + len(suffix) <= LONGEST_NAME:
         return cluster + suffix
     digest = hashlib.sha256(cluster.encode()).hexdigest()[:6]

@@ -12,17 +12,17 @@ from pgherd.api.manifest.containers import Resources
 from pgherd.api.types import Int32
 
 _UNQUOTED = re.compile(r"[A-Za-z_][A-Za-z0-9_$]{0,62}")
-UNUSABLE_SCHEMA = "PgBouncer's query cannot name this schema, so only the pooler's own role gets in"
+UNUSABLE_SCHEMA = "PgBouncer's query cannot name this schema, so only the pooler's own role can log in"
 SCHEMA_CURE = "use letters, digits and '_', no digit and no pg_ in front"
 
 
 def lookup_schema(name: str) -> str | None:
-    """The schema that a name without quotes means to PostgreSQL; None when it cannot stand in SQL like that."""
+    """Fold a schema name as PostgreSQL folds unquoted identifiers. Return None if it is not usable unquoted."""
     return name.lower() if _UNQUOTED.fullmatch(name) and not name.lower().startswith("pg_") else None
 
 
 class ConnectionPooler(ApiModel):
-    """Settings shared by the pooler before the primary and the one before the replicas."""
+    """Settings shared by the primary's pooler and the replicas' pooler."""
 
     docker_image: str | None = Field(default=None, alias="dockerImage")
     """Pooler image."""
@@ -37,6 +37,6 @@ class ConnectionPooler(ApiModel):
     schema_: str | None = Field(default=None, alias="schema")
     """Schema that receives the lookup function."""
     sidecar: bool | None = None
-    """PgBouncer runs beside PostgreSQL in each database pod, instead of in pods of its own."""
+    """Run PgBouncer as a sidecar in each database pod instead of in separate pods."""
     user: str | None = None
     """Database role of the pooler. The superuser, protected and system names are replaced by the configured one."""

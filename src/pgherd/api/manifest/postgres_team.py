@@ -22,13 +22,13 @@ class PostgresTeamSpec(ApiModel):
     """Teams and members in addition to those that the Teams API knows."""
 
     additional_teams: TeamMap | None = Field(default=None, alias="additionalTeams")
-    """Team to further teams, whose members also get login roles in its clusters."""
+    """Maps a team to additional teams whose members also get login roles in its clusters."""
     additional_superuser_teams: TeamMap | None = Field(default=None, alias="additionalSuperuserTeams")
-    """Team to further teams, whose members become superusers in its clusters; counts only with the option
+    """Maps a team to additional teams whose members become superusers in its clusters. Requires the option
     `enable_postgres_team_crd_superusers`.
     """
     additional_members: TeamMap | None = Field(default=None, alias="additionalMembers")
-    """Team to further user names. The team need not be known to the Teams API, and no Teams API is needed."""
+    """Maps a team to additional user names. Works without a Teams API, and for teams that it does not know."""
 
 
 class PostgresTeam(ApiModel):
@@ -43,7 +43,7 @@ class PostgresTeam(ApiModel):
 def parse_postgres_team(obj: Mapping[str, Any]) -> PostgresTeam:
     """Read a ``PostgresTeam`` object.
 
-    Raises ManifestError with all faults at once.
+    Raises ManifestError with all errors at once.
     """
     faults = type_faults(obj, KIND) if isinstance(obj, Mapping) else []
     try:

@@ -1,8 +1,8 @@
-"""The ``postgresql`` resource: reading one, with everything that is wrong with it at once.
+"""The ``postgresql`` resource and its parser, which reports all errors at once.
 
 Two layers can refuse a manifest (spec api 2.3). The API server refuses what the schema does not allow, and nothing is
 stored. What only decoding notices (a window that ends before it starts, a malformed volume source, the name of a clone
-source) is stored, and the operator reports it in a condition. :func:`schema_faults` tells of the first layer,
+source) is stored, and the operator reports it in a condition. :func:`schema_faults` checks the first layer,
 :func:`parse_postgresql` raises for both.
 """
 
@@ -29,7 +29,7 @@ _STANDBY_VARIABLE = re.compile(r"STANDBY_WALE_(S3|GS|GSC|SWIFT)_PREFIX")
 
 
 class Postgresql(ApiModel):
-    """One cluster: what is wanted (``spec``) and what was last reported (``status``)."""
+    """A cluster's desired state (``spec``) and last reported state (``status``)."""
 
     metadata: ObjectMetadata
     """Standard object metadata."""
@@ -59,7 +59,7 @@ class Postgresql(ApiModel):
 
     @property
     def is_standby(self) -> bool:
-        """Whether it follows another cluster: by its section, or by one of Spilo's variables (spec objects 4.4.3)."""
+        """True if it follows another cluster: by its section, or by one of Spilo's variables (spec objects 4.4.3)."""
         if self.spec.standby is not None:
             return True
         return any(
@@ -69,7 +69,7 @@ class Postgresql(ApiModel):
 
     @property
     def state(self) -> str:
-        """The status word, empty when never handled (spec api 2.8)."""
+        """``PostgresClusterStatus``, empty when never handled (spec api 2.8)."""
         word = self.status.get("PostgresClusterStatus", "")
         return word if isinstance(word, str) else ""
 
@@ -84,10 +84,10 @@ def subject_of(obj: object, kind: str = KIND) -> str:
 
 
 def type_faults(obj: Mapping[str, Any], kind: str) -> list[Fault]:
-    """Faults of ``apiVersion`` and ``kind``; absent ones (items of a list) are taken as right."""
+    """Errors of ``apiVersion`` and ``kind``; absent ones (items of a list) are taken as right."""
     expected = {"apiVersion": API_VERSION, "kind": kind}
     return [
-        Fault(key, "is of another resource", f"write {key}: {value}", shown(obj[key]))
+        Fault(key, "belongs to another resource", f"write {key}: {value}", shown(obj[key]))
         for key, value in expected.items()
         if obj.get(key, value) != value
     ]
@@ -105,10 +105,10 @@ def _read(obj: object) -> tuple[Postgresql | None, list[tuple[str, Fault]]]:
 
 
 def parse_postgresql(obj: Mapping[str, Any]) -> Postgresql:
-    """Read a ``postgresql`` object as the API server gives it, or as a person wrote it.
+    """Read a ``postgresql`` object as the API server gives it, or as a user wrote it.
 
-    Raises ManifestError with all faults at once. Unknown keys are ignored
-    (:func:`pgherd.api.manifest.checks.unknown_keys` lists them).
+    Raises ManifestError with all errors at once. Unknown keys are ignored
+    (:func:`pgherd.api.manifest.unknown_keys.unknown_keys` lists them).
     """
     resource, faults = _read(obj)
     if resource is None:
@@ -117,5 +117,5 @@ def parse_postgresql(obj: Mapping[str, Any]) -> Postgresql:
 
 
 def schema_faults(obj: Mapping[str, Any]) -> list[Fault]:
-    """Only what makes an API server refuse the object."""
+    """Return only the errors for which an API server would reject the object."""
     return [fault for kind, fault in _read(obj)[1] if kind != DECODING]

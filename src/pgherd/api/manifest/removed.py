@@ -1,6 +1,6 @@
-"""The four spellings of version 1 that version 2 of the reference dropped (spec api 2.9).
+"""The four spellings of version 1 that version 2 of the Zalando operator dropped (spec api 2.9).
 
-Rule: an old spelling counts only where v1 would have used it. ``init_containers`` only without the new key,
+Rule: an old spelling applies only where v1 would have used it. ``init_containers`` only without the new key,
 ``pod_priority_class_name`` only while the new one is empty, and the old pair of load balancer switches only while
 neither of the new pair is there.
 """

@@ -1,8 +1,6 @@
-"""Version and parameters of the database server (spec api 2.5.1).
+"""The sections ``postgresql``, ``patroni`` and ``tls`` (spec api 2.5.1, 2.5.3, 2.5.11).
 
-Patroni settings; snake_case because they map one to one to Patroni (spec api 2.5.3).
-
-A server certificate of your own (spec api 2.5.11).
+Patroni's settings use snake_case because they map one to one to Patroni's own keys.
 """
 
 from __future__ import annotations
@@ -23,10 +21,10 @@ class Server(ApiModel):
     `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past their end of life.
     """
     parameters: StringMap | None = Field(default=None, repr=False)
-    """Server parameters; every value is a string. A name that PostgreSQL does not have, and a value that it cannot
-    read, are ignored with a warning. Most go to Patroni and are reloaded, or restarted where PostgreSQL needs it; a few
-    are written into the pods, which then roll (shared_buffers, shared_preload_libraries, archive_command, ssl*, log*).
-    `password_encryption` also chooses the hash of role passwords (default scram-sha-256).
+    """Server parameters; every value is a string. Unknown names and invalid values are ignored with a warning. Most
+    parameters are applied through Patroni with a reload, or a restart if PostgreSQL requires one. A few are part of the
+    pod template and cause a rolling update (shared_buffers, shared_preload_libraries, archive_command, ssl*, log*).
+    `password_encryption` also selects the hash of role passwords (default scram-sha-256).
     """
 
 
@@ -42,7 +40,7 @@ class Patroni(ApiModel):
     loop_wait: Int32 | None = None
     """Seconds between two runs of the loop. 0 counts as absent."""
     maximum_lag_on_failover: Int64 | None = None
-    """Most bytes that a candidate for failover may lag behind. 0 counts as absent."""
+    """Maximum replica lag of a failover candidate, in bytes. 0 counts as absent."""
     pg_hba: list[str] | None = None
     """Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all +<pam_role_name> all
     pam` if people log in through the Teams API.
@@ -63,7 +61,7 @@ class Patroni(ApiModel):
     synchronous_node_count: Int32 | None = None
     """Number of synchronous replicas, with synchronous_mode."""
     ttl: Int32 | None = None
-    """Seconds that the leader lock lives without being renewed, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
+    """Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
     absent.
     """
 

@@ -1,7 +1,7 @@
-"""The desired state of a cluster, as a person writes it (spec api 2.5).
+"""The desired state of a cluster (spec api 2.5).
 
-Only the outline stands here; each section with fields of its own has a file. Absent is None and means: the operator
-configuration decides, or the feature is off.
+Sections are defined in the neighbouring modules. An absent field is None: the operator configuration provides the
+value, or the feature is off.
 """
 
 from __future__ import annotations
@@ -50,8 +50,8 @@ class PostgresqlSpec(ApiModel):
     `/home/postgres/pgdata`).
     """
     additional_volumes: list[AdditionalVolume] | None = Field(default=None, alias="additionalVolumes")
-    """Further volumes of the database pods. One that is mounted where another already is, or on
-    `/home/postgres/pgdata`, is left out with a warning.
+    """Additional volumes of the database pods. A volume is skipped with a warning if its mount path is already in use
+    or is `/home/postgres/pgdata`.
     """
     allowed_source_ranges: Annotated[list[Cidr] | None, Nullable()] = Field(default=None, alias="allowedSourceRanges")
     """CIDR list for loadBalancerSourceRanges of every load balancer of the cluster (IPv4 or IPv6). Empty, null or
@@ -71,10 +71,10 @@ class PostgresqlSpec(ApiModel):
     docker_image: str | None = Field(default=None, alias="dockerImage")
     """Spilo image for this cluster."""
     enable_backup_proof: bool | None = Field(default=None, alias="enableBackupProof")
-    """Restore each new base backup into a volume of its own and examine it. The status says what came of it."""
+    """Verify each new base backup by restoring it to a separate volume. The status reports the result."""
     enable_server_certificate: bool | None = Field(default=None, alias="enableServerCertificate")
-    """Make a certificate for this cluster, where there is no section `tls`, and renew it. Clients find the authority to
-    trust in `ca.crt` of the Secret `CLUSTER-certificate`.
+    """Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is `ca.crt` in the
+    Secret `CLUSTER-certificate`.
     """
     enable_connection_pooler: bool | None = Field(default=None, alias="enableConnectionPooler")
     """True: run a pooler in front of the master service. False: none. Unset: one runs if `connectionPooler` is
@@ -85,21 +85,21 @@ class PostgresqlSpec(ApiModel):
     enable_master_load_balancer: bool | None = Field(default=None, alias="enableMasterLoadBalancer")
     """Make the master service a LoadBalancer. Ignored when the matching NodePort switch is on."""
     enable_master_node_port: bool | None = Field(default=None, alias="enableMasterNodePort")
-    """Make the master service a NodePort service; beats LoadBalancer."""
+    """Make the master service a NodePort service; overrides LoadBalancer."""
     enable_master_pooler_load_balancer: bool | None = Field(default=None, alias="enableMasterPoolerLoadBalancer")
     """Make the master pooler service a LoadBalancer. Ignored when the matching NodePort switch is on."""
     enable_master_pooler_node_port: bool | None = Field(default=None, alias="enableMasterPoolerNodePort")
-    """Make the master pooler service a NodePort service; beats LoadBalancer."""
+    """Make the master pooler service a NodePort service; overrides LoadBalancer."""
     enable_replica_connection_pooler: bool | None = Field(default=None, alias="enableReplicaConnectionPooler")
     """Run a pooler in front of the replica service."""
     enable_replica_load_balancer: bool | None = Field(default=None, alias="enableReplicaLoadBalancer")
     """Make the replica service a LoadBalancer. Ignored when the matching NodePort switch is on."""
     enable_replica_node_port: bool | None = Field(default=None, alias="enableReplicaNodePort")
-    """Make the replica service a NodePort service; beats LoadBalancer."""
+    """Make the replica service a NodePort service; overrides LoadBalancer."""
     enable_replica_pooler_load_balancer: bool | None = Field(default=None, alias="enableReplicaPoolerLoadBalancer")
     """Make the replica pooler service a LoadBalancer. Ignored when the matching NodePort switch is on."""
     enable_replica_pooler_node_port: bool | None = Field(default=None, alias="enableReplicaPoolerNodePort")
-    """Make the replica pooler service a NodePort service; beats LoadBalancer."""
+    """Make the replica pooler service a NodePort service; overrides LoadBalancer."""
     enable_shm_volume: bool | None = Field(default=None, alias="enableShmVolume")
     """Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a global true."""
     env: list[Env] | None = Field(default=None, repr=False)
@@ -109,15 +109,15 @@ class PostgresqlSpec(ApiModel):
     env_from: list[EnvFrom] | None = Field(default=None, alias="envFrom", repr=False)
     """envFrom of the Postgres container, passed through."""
     fast_failover: bool | None = Field(default=None, alias="fastFailover")
-    """With asynchronous replication: a replica takes over as soon as the primary's pod is known to have ended, and what
-    it did not have yet is lost. Without this the pod has until `ttl` to come back with every row. Synchronous
-    clusters lose nothing and always do it.
+    """With asynchronous replication, promote a replica as soon as the primary's pod is known to have stopped.
+    Transactions that the replica has not received are lost. By default the pod has `ttl` seconds to return with all its
+    data. Synchronous clusters lose nothing and always fail over immediately.
     """
     grants: list[Grant] | None = None
-    """Who may do what in which database. What is missing is given again; what is taken off the list is taken back."""
+    """Privileges of roles. Missing privileges are granted again. Privileges removed from the list are revoked."""
     hibernated: bool | None = None
-    """True: the cluster sleeps. It has no pods, no poolers and no dumps; volumes, Secrets and the archive stay, and
-    nothing else in this manifest has to be changed for it. Without it, or with false, everything comes back as it was.
+    """Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no other field has to
+    change. Remove the field or set it to false to start the cluster again.
     """
     init_containers: list[Container] | None = Field(default=None, alias="initContainers", repr=False)
     """Init containers, complete Kubernetes containers with name and image. Refused while `enable_init_containers` is
@@ -134,9 +134,9 @@ class PostgresqlSpec(ApiModel):
     both ends included, not across midnight. A list with entries replaces the one of the operator configuration.
     """
     master_node_port: Int32 | None = Field(default=None, alias="masterNodePort")
-    """Node port of the master service. Counts only when the manifest itself sets `enableMasterNodePort`."""
+    """Node port of the master service. Applies only when the manifest itself sets `enableMasterNodePort`."""
     master_pooler_node_port: Int32 | None = Field(default=None, alias="masterPoolerNodePort")
-    """Node port of the master pooler service. Counts only when the manifest itself sets `enableMasterPoolerNodePort`.
+    """Node port of the master pooler service. Applies only when the manifest itself sets `enableMasterPoolerNodePort`.
     """
     master_service_annotations: StringMap | None = Field(default=None, alias="masterServiceAnnotations")
     """Overrides for the master and master pooler service."""
@@ -149,35 +149,35 @@ class PostgresqlSpec(ApiModel):
     pod_priority_class_name: str | None = Field(default=None, alias="podPriorityClassName")
     """Priority class of database pods."""
     pod_security_restricted: bool | None = Field(default=None, alias="podSecurityRestricted")
-    """Whether the pods of this cluster pass the restricted Pod Security Standard, see the option. In a cluster that was
-    taken over from another operator only this field counts.
+    """Make the pods comply with the restricted Pod Security Standard; see the option `pod_security_restricted`. A
+    cluster taken over from another operator ignores the option and uses only this field.
     """
     prepared_databases: Annotated[dict[str, PreparedDatabase], WithoutNulls] | None = Field(
         default=None, alias="preparedDatabases"
     )
-    """Databases with owner, reader and writer roles, schemas and extensions. Present but empty (`{}`) makes one
+    """Databases with owner, reader and writer roles, schemas and extensions. Present but empty (`{}`) creates one
     database named like the cluster, with `-` replaced by `_`.
     """
     removal: Removal | None = None
-    """What happens to roles and databases that leave this manifest. By default nothing, as in the reference."""
+    """Policy for roles and databases that are removed from this manifest. By default they are kept."""
     replica_node_port: Int32 | None = Field(default=None, alias="replicaNodePort")
-    """Node port of the replica service. Counts only when the manifest itself sets `enableReplicaNodePort`."""
+    """Node port of the replica service. Applies only when the manifest itself sets `enableReplicaNodePort`."""
     replica_pooler_node_port: Int32 | None = Field(default=None, alias="replicaPoolerNodePort")
-    """Node port of the replica pooler service. Counts only when the manifest itself sets
+    """Node port of the replica pooler service. Applies only when the manifest itself sets
     `enableReplicaPoolerNodePort`.
     """
     replica_service_annotations: StringMap | None = Field(default=None, alias="replicaServiceAnnotations")
     """Overrides for the replica and replica pooler service."""
     resources: Resources | None = None
-    """Requests and limits of the database container. The operator configuration gives defaults, least limits and
-    largest requests; a limit below its request is raised to it.
+    """Requests and limits of the database container. The operator configuration sets defaults, minimum limits and
+    maximum requests; a limit below its request is raised to it.
     """
     scheduler_name: str | None = Field(default=None, alias="schedulerName")
     """Scheduler of database pods."""
     service_annotations: StringMap | None = Field(default=None, alias="serviceAnnotations")
     """Annotations of all four services of the cluster."""
     sidecars: list[Sidecar] | None = Field(default=None, repr=False)
-    """Further containers of the database pods. They get the data volume and the variables POD_NAME, POD_NAMESPACE,
+    """Additional containers of the database pods. They get the data volume and the variables POD_NAME, POD_NAMESPACE,
     POSTGRES_USER and POSTGRES_PASSWORD, which they cannot override. Refused while `enable_sidecars` is off.
     """
     spilo_fs_group: Int64 | None = Field(default=None, alias="spiloFSGroup")
@@ -193,7 +193,7 @@ class PostgresqlSpec(ApiModel):
     """
     streams: list[Stream] | None = None
     """Change data capture for the FabricEventStream operator (`zalando.org/v1`). Entries force `wal_level: logical`
-    and make the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
+    and create the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
     per applicationId. Skipped when its CRD is not installed.
     """
     tls: Tls | None = None

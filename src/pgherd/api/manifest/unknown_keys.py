@@ -1,7 +1,7 @@
-"""Keys that an API server drops without a word: misspelt, misplaced or made up.
+"""Misspelled, misplaced or unknown keys, which an API server drops silently.
 
-They are no faults, because an API server stores such an object; but a person who wrote one believes that it does
-something. So ``pgherd apply`` and ``pgherd validate`` list them, with the nearest key that exists.
+The object is still valid, but its author expects the key to have an effect. ``pgherd apply`` and ``pgherd validate``
+therefore list such keys and suggest the closest known one.
 """
 
 from __future__ import annotations
@@ -29,23 +29,23 @@ _CONTENT: Mapping[str, tuple[str, type[BaseModel]]] = {
 
 
 BY_PRESENCE: Mapping[str, tuple[str, str]] = {
-    "clone": ("makes a clone", "remove the section"),
+    "clone": ("creates a clone", "remove the section"),
     "connectionPooler": (
-        "makes a connection pooler",
+        "creates a connection pooler",
         "remove it, or set spec.enableConnectionPooler to false",
     ),
-    "standby": ("makes a standby cluster", "remove the section"),
+    "standby": ("creates a standby cluster", "remove the section"),
     "tls": ("replaces the certificate", "remove the section"),
 }
-"""Sections of a cluster that count while they are there: what they do, and how to switch them off."""
+"""Sections that are enabled by their presence: their effect, and how to disable them."""
 
 
 def useless_switches(obj: Mapping[str, Any]) -> list[Fault]:
-    """``enabled: false`` in a section that has no such field and counts all the same."""
+    """Report ``enabled: false`` in sections that have no such field and remain active."""
     spec = obj.get("spec")
     sections = spec if isinstance(spec, Mapping) else {}
     return [
-        Fault(f"spec.{name}.enabled", f"switches nothing off: the section {does} while it is there", cure, "false")
+        Fault(f"spec.{name}.enabled", f"has no effect: the section {does} as long as it is present", cure, "false")
         for name, (does, cure) in BY_PRESENCE.items()
         if isinstance(section := sections.get(name), Mapping)
         and str(section.get("enabled")).lower() in ("false", "no", "off")

@@ -15,12 +15,12 @@ class Volume(ApiModel):
     """Data volume of every database pod, mounted at ``/home/postgres/pgdata``."""
 
     size: Memory
-    """Requested size. Volumes grow by themselves; for a smaller value `pgherd move` copies the data to new ones. A
-    request that the volumes have not grown to, for example because of a quota, can be lowered.
+    """Requested size. A larger value expands the volumes. For a smaller value, `pgherd move` copies the data to new
+    volumes. A request that was not fulfilled, for example because of a quota, can be lowered.
     """
     max_size: Memory | None = Field(default=None, alias="maxSize")
-    """The volumes of all members grow by themselves up to this size, a quarter at a time, as soon as 80 % of one are
-    used. Without it they keep their size until somebody changes it.
+    """Limit for automatic growth. When one volume is 80 % full, the volumes of all members grow by a quarter, up to
+    this size. If absent, volumes do not grow automatically.
     """
     iops: Annotated[Int32, Field(le=80000)] | None = None
     """EBS iops; only with `storage_resize_mode: mixed`. Values below 3000 are ignored."""
@@ -29,7 +29,7 @@ class Volume(ApiModel):
     selector: LabelSelector | None = None
     """Label selector for PVs, copied to the PVC template."""
     storage_class: str | None = Field(default=None, alias="storageClass")
-    """Storage class of the volume claims. `pgherd move` brings claims that exist to it."""
+    """Storage class of the volume claims. `pgherd move` migrates existing volumes to it."""
     sub_path: str | None = Field(default=None, alias="subPath")
     """subPath of the data mount."""
     throughput: Annotated[Int32, Field(le=2000)] | None = None

@@ -1,1 +1,1 @@
-"""What is said about fields and options: explanations, pages, gaps, differences from the reference operator."""
+"""Generated documentation of fields and options, including differences from the Zalando operator."""

@@ -1,4 +1,4 @@
-"""Reference pages, annotated examples and JSON Schema for editors, all made from the models."""
+"""Reference pages, annotated examples and JSON Schema for editors, all generated from the models."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ _SKIPPED = frozenset(
 
 
 def walk(node: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, Mapping[str, Any], bool]]:
-    """Path (without list marks), node and whether it is required, for everything below ``node``.
+    """Path (without list marks), node and whether it is required, foreverything below ``node``.
 
     Embedded Kubernetes objects are not entered; Kubernetes documents them.
     """
@@ -68,7 +68,7 @@ def walk(node: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, Mapping
 
 
 def is_embedded(path: str) -> bool:
-    """Whether the field holds an object of Kubernetes' own."""
+    """True if the field holds an object of Kubernetes' own."""
     ends = ("env", "envFrom", "initContainers", "livenessProbe", "nodeAffinity", "tolerations", "ports", "selector")
     return path.split(".")[-1] in (*ends, "topologySpreadConstraints", "liveness_probe", "sidecars_", "conditions")
 
@@ -225,15 +225,15 @@ def compatibility_page() -> str:
         "",
         "| Verdict | Count | Meaning |",
         "|---|---|---|",
-        f"| supported | {counts[Support.SUPPORTED]} | as in the reference |",
-        f"| differs | {counts[Support.DIFFERS]} | not quite as in the reference: see [Differences](#differences) |",
+        f"| supported | {counts[Support.SUPPORTED]} | as in the Zalando operator |",
+        f"| differs | {counts[Support.DIFFERS]} | see [Differences](#differences) |",
         f"| no effect | {counts[Support.NO_EFFECT]} | accepted; nothing depends on it |",
         f"| not yet | {counts[Support.NOT_YET]} | read, checked, explained, and not acted upon:"
         " see [Missing](#missing) |",
         "",
-        "A manifest that asks for something that is missing says so in its condition `ConfigurationValid`, reason",
-        "`NotYetHandled`, and in `pgherd validate`. [Quirks](quirks.md) tells what becomes of child objects,",
-        "[Start](../reference/start.md) what flags and environment variables do.",
+        "If a manifest uses a missing feature, this is reported in its condition `ConfigurationValid`, reason",
+        "`NotYetHandled`, and in `pgherd validate`. [Quirks](quirks.md) describes differences in child objects,",
+        "[Start](../reference/start.md) the flags and environment variables.",
         "",
         "## Missing",
         "",
@@ -242,7 +242,7 @@ def compatibility_page() -> str:
     lines += ["", "## Differences", ""]
     entries = (*SCHEMA_DIFFERENCES, *DEFAULT_DIFFERENCES, *BEHAVIOUR_DIFFERENCES)
     rows = [(_where(entry), entry.reference, entry.ours, entry.reason) for entry in entries]
-    lines += _table("Where", "The reference", "pgherd", "Why", rows=rows)
+    lines += _table("Where", "The Zalando operator", "pgherd", "Why", rows=rows)
     lines += ["", "## Fields of `postgresql`", ""]
     lines += _table("Field", "Verdict", "Note", rows=[_verdict_row(*item) for item in fields.items()])
     lines += ["", "## Options", ""]
@@ -251,7 +251,7 @@ def compatibility_page() -> str:
 
 
 def start_page() -> str:
-    """The reference's flags and environment variables, and what they do here."""
+    """The Zalando operator's flags and environment variables, and what they do here."""
     lines = [
         "# How the operator is started",
         "",
@@ -267,7 +267,7 @@ def start_page() -> str:
     lines += _table("Variable", "Default", "Meaning", rows=rows)
     lines += [
         "",
-        "What overrides an option wins over the configuration, also when that changes; `pgherd config show` tells it",
+        "An override takes precedence even after the configuration changes; `pgherd config show` lists it",
         "as the origin of the value. Nothing else in the environment overrides an option.",
         "Log lines go to standard error.",
     ]

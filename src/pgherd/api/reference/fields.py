@@ -17,7 +17,7 @@ from pgherd.fields.paths import shown
 
 
 def schemas() -> dict[str, tuple[dict[str, Any], tuple[str, ...]]]:
-    """Kind to its whole schema and to the names a person may use for it, all lower case."""
+    """Kind to its whole schema and to the names a user may use for it, all lower case."""
     return {
         crd["spec"]["names"]["kind"]: (
             crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"],

@@ -1,8 +1,7 @@
-"""What of the API has its effect: the facts behind the verdicts of ``docs/zalando/compatibility.md``.
+"""Support status of every field and option: the data behind ``docs/zalando/compatibility.md``.
 
-Invariant: a person must never believe that something happens which does not. Whatever is accepted has its effect, or
-stands in one of these tables; a test walks all fields and options, and looks for the code that reads each option. The
-tables of what is missing shrink as pgherd grows.
+Invariant: every accepted setting either takes effect or is listed here. A test walks all fields and options and finds
+the code that reads each option.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ class Gap:
     """Options that turn it on. While all of them are off, nothing that is set asks for it."""
 
     def is_wanted(self, config: OperatorConfiguration) -> bool:
-        """Whether the configuration asks for it; always true of what has no switch."""
+        """True if the configuration enables the feature, or if the feature has no switch."""
         return not self.switches or any(value_of(config, path) not in _OFF for path in self.switches)
 
 
@@ -51,7 +50,7 @@ GAPS: tuple[Gap, ...] = (
     ),
 )
 
-_LOOKS = "pgherd waits for nothing: each pass looks anew, and comes back when something changes"
+_LOOKS = "pgherd does not block on waits: it reconciles again when something changes"
 
 WITHOUT_EFFECT: Mapping[str, str] = {
     "timeouts.resource_check_interval": _LOOKS,
@@ -59,12 +58,13 @@ WITHOUT_EFFECT: Mapping[str, str] = {
     "timeouts.pod_deletion_wait_timeout": _LOOKS,
     "timeouts.patroni_api_check_interval": _LOOKS,
     "timeouts.patroni_api_check_timeout": _LOOKS,
-    "kubernetes.master_pod_move_timeout": f"{_LOOKS}, for as long as a node is to be left",
+    "kubernetes.master_pod_move_timeout": f"{_LOOKS}, for as long as a node is draining",
     "kubernetes.ignored_annotations": "annotations of others are never compared and never touched",
-    "debug.debug_logging": "it is on by default, and the log of every day is for people; pgherd run --debug says more",
+    "debug.debug_logging": "it is on by default and would flood the log; use pgherd run --debug",
 }
-"""Options that have no effect here although the reference reads them, each with the reason; those that have none there
-either are `State.NO_EFFECT`."""
+"""Options that have no effect here although the Zalando operator reads them, each with the reason; those that have none
+there either are `State.NO_EFFECT`.
+"""
 
 
 class Support(StrEnum):
@@ -95,7 +95,7 @@ def gap_of_option(path: str) -> Gap | None:
 
 
 def verdict_of_field(path: str) -> Verdict:
-    """Of a field of ``postgresql``; the path carries no list marks."""
+    """Return the verdict for a ``postgresql`` field, given its path without list marks."""
     if gap := gap_of_field(path):
         return Verdict(Support.NOT_YET, gap.missing)
     marked = (path, path + "{}", path + "[]", path.replace("additionalVolumes.", "additionalVolumes[]."))
@@ -103,12 +103,12 @@ def verdict_of_field(path: str) -> Verdict:
 
 
 def verdict_of_option(path: str) -> Verdict:
-    """Of an option of the operator configuration."""
+    """Return the verdict for an operator option."""
     if gap := gap_of_option(path):
         return Verdict(Support.NOT_YET, gap.missing)
     state = all_options()[path].defaults.state
     if state is State.NO_EFFECT:
-        return Verdict(Support.NO_EFFECT, "as in the reference")
+        return Verdict(Support.NO_EFFECT, "as in the Zalando operator")
     if path in WITHOUT_EFFECT:
         return Verdict(Support.NO_EFFECT, WITHOUT_EFFECT[path])
     verdict = _differing(

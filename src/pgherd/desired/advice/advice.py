@@ -34,7 +34,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
 
 
 def advice(ctx: Context) -> tuple[Notice, ...]:
-    """Return all notices, each once. What cannot be built is a fault, and is reported as one by whoever builds it."""
+    """Return all notices without duplicates. Manifest errors are skipped here because the builders report them."""
     notices: list[Notice] = []
     for source in _SOURCES:
         try:

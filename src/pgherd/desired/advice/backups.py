@@ -22,11 +22,11 @@ _ARCHIVES = {
 
 
 def variables(ctx: Context) -> Iterator[Notice]:
-    """Of the manifest, and of the ConfigMap with variables for all pods."""
+    """Check backup variables from the manifest and the pod environment ConfigMap."""
     own = {str(entry.get("name")): index for index, entry in enumerate(ctx.postgresql.spec.env or ())}
     environment = postgres_environment(ctx)
     names = {str(entry["name"]) for entry in environment}
-    # Some protections are of no kind of store. They count even if another program sets the archive.
+    # Some protection settings are independent of the store type. They apply even if another program sets the archive.
     kinds = [kind for kind, archives in _ARCHIVES.items() if names & archives] or ["unknown"]
     for entry in environment:
         name, value = str(entry["name"]), entry.get("value")

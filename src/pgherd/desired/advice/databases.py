@@ -1,9 +1,7 @@
-"""Notices about roles, databases and poolers.
+"""Notices about roles, passwords, databases and poolers.
 
-Owners and names of ``spec.databases`` are not here: :mod:`pgherd.desired.databases.databases` gives them as faults, and
-the plan reports what it holds back because of them.
-
-Passwords that people put into Secrets by hand.
+Errors in ``spec.databases`` come from :mod:`pgherd.desired.databases.databases` instead, and the plan reports the steps
+that they block.
 """
 
 from __future__ import annotations
@@ -31,7 +29,7 @@ def roles(ctx: Context) -> Iterator[Notice]:
             fault = Fault(path, f"is skipped: {owner}", "choose another name")
             yield Notice("RoleSkipped", fault, skips=role not in purposes)
         elif poolers(ctx) and role == pooler_user(ctx):
-            problem = "is the role of the connection pooler, so its flags do not count"
+            problem = "is the role of the connection pooler, so its flags are ignored"
             yield Notice("RoleOfPooler", Fault(path, problem, "choose another name"))
     for secret in roles_without_secret(ctx):
         problem = f"gets no Secret: {secret.name} belongs to another role"
@@ -98,7 +96,7 @@ CURE = "store it without one, for example: printf %s PASSWORD | base64"
 
 
 def line_ends(ctx: Context) -> Iterator[Notice]:
-    """The output of ``echo PASSWORD | base64`` has a line end, and PostgreSQL takes it for a character."""
+    """Warn about trailing newlines, as left by ``echo PASSWORD | base64``. They become part of the password."""
     secrets = {secret.role: secret for secret in role_secrets(ctx)}
     for role, credential in ctx.credentials.items():
         if _ends_with_line(credential.password) and role in secrets and role not in ctx.infrastructure_roles:

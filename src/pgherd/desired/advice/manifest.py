@@ -23,10 +23,10 @@ def version(ctx: Context) -> Iterator[Notice]:
     path, number = "spec.postgresql.version", ctx.postgresql.spec.postgresql.version
     if number in ENDED_VERSIONS:
         target = ctx.config.major_version_upgrade.target_major_version
-        problem = "is past its end of life and gets no more corrections"
+        problem = "is past its end of life and no longer receives fixes"
         yield Notice(
             "VersionPastEndOfLife",
-            Fault(path, problem, f"upgrade to a supported version, at best {target}", shown(number)),
+            Fault(path, problem, f"upgrade to a supported version, preferably {target}", shown(number)),
         )
     if ctx.server_version and int(ctx.server_version) > int(upgrade_target(ctx)):
         problem = f"has no effect: {ctx.server_version} runs, and data is never downgraded"
@@ -34,7 +34,7 @@ def version(ctx: Context) -> Iterator[Notice]:
 
 
 def names(ctx: Context) -> Iterator[Notice]:
-    """A new cluster with such a name is refused (:mod:`pgherd.api.manifest.checks`); an existing one goes on."""
+    """Warn about the name of an existing cluster. For a new one it is an error (:mod:`pgherd.api.manifest.checks`)."""
     if ctx.statefulset_exists:
         for fault in service_name_faults(ctx.name):
             yield Notice("ServiceNameRefused", fault)
@@ -42,7 +42,7 @@ def names(ctx: Context) -> Iterator[Notice]:
         service = pooler_name(ctx, role)
         if len(service) > LONGEST_SERVICE_NAME:
             longest = min(LONGEST_NAME, LONGEST_SERVICE_NAME - len(service) + len(ctx.name))
-            problem = f"is too long for the Service of a pooler ({service}), which cannot be made"
+            problem = f"is too long for the Service of a pooler ({service}), which cannot be created"
             yield Notice(
                 "ServiceNameRefused",
                 Fault("metadata.name", problem, f"use at most {longest} characters in a new cluster"),
@@ -58,24 +58,24 @@ def members(ctx: Context) -> Iterator[Notice]:
         problem = f"is {'raised' if count > instances else 'lowered'} to {count}, because of the option {option}"
         yield Notice("InstanceLimits", Fault(path, problem, "", str(instances)))
     if ctx.is_standby and instances > 1:
-        problem = "is more than 1; the reference operator supports standby clusters of one member only"
+        problem = "is more than 1; the Zalando operator supports standby clusters of one member only"
         yield Notice("StandbyMembers", Fault(path, problem, "", str(instances)))
     strict = "spec.patroni.synchronous_mode_strict"
     if patroni and patroni.synchronous_mode_strict and instances == 1:
         problem = "stops all writes of a cluster with one member"
-        yield Notice("SynchronousMode", Fault(strict, problem, "ask for two members at least"))
+        yield Notice("SynchronousMode", Fault(strict, problem, "use at least two members"))
     if patroni and patroni.synchronous_mode_strict and not patroni.synchronous_mode:
         yield Notice("SynchronousMode", Fault(strict, "has no effect without synchronous_mode", "set synchronous_mode"))
 
 
 def sources(ctx: Context) -> Iterator[Notice]:
-    """Other clusters that this one is made from, and certificates."""
+    """Check the sections ``clone``, ``standby`` and ``tls``."""
     clone, standby, tls = ctx.postgresql.spec.clone, ctx.postgresql.spec.standby, ctx.postgresql.spec.tls
     if clone and not clone.cluster:
         yield Notice("CloneIgnored", Fault("spec.clone", "is ignored: cluster is empty", "name the source"))
     if clone and clone.s3_secret_access_key:
         path, cure = "spec.clone.s3_secret_access_key", "put it into pod_environment_secret"
-        yield Notice("SecretInManifest", Fault(path, "stands in clear text in the manifest", cure))
+        yield Notice("SecretInManifest", Fault(path, "is stored in clear text in the manifest", cure))
     if clone_without_archive(ctx):
         problem = "names no s3_wal_path, and no WAL archive is configured"
         yield Notice("CloneWithoutArchive", Fault("spec.clone", problem, "set s3_wal_path"))
@@ -105,11 +105,11 @@ def former_spellings(ctx: Context) -> Iterator[Notice]:
 
 
 def options(ctx: Context) -> Iterator[Notice]:
-    """The operator's options, where they meet this manifest."""
+    """Check the operator options that affect this manifest."""
     for expression in bad_downscaler_expressions(ctx):
         path = "configuration.kubernetes.downscaler_annotations"
         yield Notice(
-            "BadDownscalerExpression", Fault(path, "is no regular expression", "correct it", shown(expression))
+            "BadDownscalerExpression", Fault(path, "is not a regular expression", "correct it", shown(expression))
         )
     if ctx.postgresql.spec.enable_shm_volume is False and ctx.config.enable_shm_volume:
         problem = "has no effect while the option enable_shm_volume is on"

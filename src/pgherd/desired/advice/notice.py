@@ -1,4 +1,4 @@
-"""One thing that a person should know although the manifest can be used."""
+"""A warning about a valid manifest."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from pgherd.errors import Fault
 
 @dataclass(frozen=True)
 class Notice:
-    """``reason`` is CamelCase as in Kubernetes events; ``ResourceLimits`` is the reference's.
+    """A warning with a CamelCase ``reason``, as in Kubernetes events. ``ResourceLimits`` is from the Zalando operator.
 
-    ``fault`` names the field, what happens to it, and the cure. ``skips``: what the field asks for is not created.
+    ``fault`` names the field, the problem and the fix. ``skips`` is true if the requested object is not created.
     """
 
     reason: str

@@ -21,7 +21,7 @@ from pgherd.fields.paths import path_of, shown
 
 OFF, ON = frozenset({"off", "false", "no", "0"}), frozenset({"on", "true", "yes", "1"})
 DAMAGE = "can damage all data when the node loses its power"
-HIDES = "makes PostgreSQL continue on damaged data, which can lose more of them"
+HIDES = "makes PostgreSQL continue on damaged data, which can lose more data"
 WRAPAROUND = "lets tables grow and transaction IDs run out, after which no client can write"
 DANGEROUS: Mapping[str, tuple[frozenset[str], str]] = {
     "archive_mode": (OFF, "switches the archive off: no backup can be restored"),
@@ -67,7 +67,7 @@ def parameters(ctx: Context) -> Iterator[Notice]:
 
 
 def _replaced(path: str, name: str, value: str) -> Fault | None:
-    """What Patroni writes itself, or replaces by its own default."""
+    """Report a parameter that Patroni sets itself or replaces with its default."""
     if name in SET_BY_PATRONI:
         return Fault(path, "has no effect: Patroni sets it", "remove it", shown(value))
     if name == "wal_level" and value.strip().lower() not in ("hot_standby", "replica", "logical"):
@@ -116,7 +116,7 @@ def _timing(section: Patroni) -> Iterator[Notice]:
     values: dict[str, int] = {key: value or IMAGE_SETTINGS[key] for key, value in written.items()}
     for key, value in values.items():
         if value < least[key]:
-            problem = f"is raised to {least[key]}, the least that Patroni accepts"
+            problem = f"is raised to {least[key]}, the minimum that Patroni accepts"
             yield Notice("PatroniSetting", Fault(f"spec.patroni.{key}", problem, "", str(value)))
             values[key] = least[key]
     ttl, loop_wait, retry_timeout = values.values()

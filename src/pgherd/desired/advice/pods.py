@@ -1,7 +1,4 @@
-"""Notices about the database pods: resources, volumes, containers and where they run.
-
-Notices about the restricted Pod Security Standard.
-"""
+"""Notices about the database pods: resources, volumes, containers, scheduling and pod security."""
 
 from __future__ import annotations
 
@@ -90,14 +87,14 @@ def containers(ctx: Context) -> Iterator[Notice]:
             path, problem = f"spec.env[{index}].name", "is ignored: the operator sets this variable"
             yield Notice("VariableIgnored", Fault(path, problem, "", shown(variable["name"])))
     for key in refused_pod_annotations(ctx):
-        problem = "does not reach the pods: it is Patroni's or the operator's own"
+        problem = "does not reach the pods: it is reserved for Patroni or the operator"
         yield Notice("AnnotationSkipped", Fault(f"annotation {key}", problem, "leave it out"))
 
 
 def placement(ctx: Context) -> Iterator[Notice]:
     if readiness_labels_dropped(ctx):
         path = "configuration.kubernetes.node_readiness_label"
-        problem, cure = "does not count beside spec.nodeAffinity", "set node_readiness_label_merge to AND or OR"
+        problem, cure = "is overridden by spec.nodeAffinity", "set node_readiness_label_merge to AND or OR"
         yield Notice("ReadinessLabelsIgnored", Fault(path, problem, cure))
     for index, constraint in enumerate(ctx.postgresql.spec.topology_spread_constraints or ()):
         if not constraint.get("labelSelector"):
@@ -110,7 +107,7 @@ OPTIONS = "configuration.kubernetes"
 
 def pod_security(ctx: Context) -> Iterator[Notice]:
     if is_kept_as_it_was(ctx):
-        problem = "does not count for this cluster, which was taken over from another operator"
+        problem = "does not apply to this cluster, which was taken over from another operator"
         cure = "set spec.podSecurityRestricted to true when image and volumes are ready for it, or to false"
         yield Notice("PodSecurityKept", Fault(f"{OPTIONS}.pod_security_restricted", problem, cure))
     if not is_restricted(ctx):

@@ -1,4 +1,4 @@
-"""What the operator keeps inside databases, apart from roles and the databases themselves."""
+"""Objects that the operator manages inside databases."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from pgherd.facts.declared import Grant
 
 @dataclass(frozen=True)
 class WantedContents:
-    """``publications`` is None where change data capture is nobody's wish: what others publish is not even read."""
+    """Desired database contents. Without change data capture, ``publications`` is None and none are read."""
 
     lookup: WantedLookup | None = None
     publications: Mapping[str, WantedPublications] | None = None
     schemas: Mapping[str, WantedSchemas] = field(default_factory=dict)
-    """By database: schemas, privileges and extensions."""
+    """Schemas, privileges and extensions of each database."""
     grants: Mapping[str, frozenset[Grant]] = field(default_factory=dict)
 
     @property
@@ -29,18 +29,18 @@ class WantedContents:
         return frozenset(grant.role for grants in self.grants.values() for grant in grants)
 
     def published(self, database: str) -> frozenset[tuple[str, str]] | None:
-        """Every table that streams want from this database; None when nobody asks for publications."""
+        """Return the tables that streams need from a database, or None if publications are not managed."""
         if self.publications is None:
             return None
         return frozenset().union(*self.publications.get(database, {}).values())
 
     def asks_for(self, database: str) -> bool:
-        """Whether this database has to be entered at all."""
+        """True if the operator has to connect to this database."""
         return self.lookup is not None or self.publications is not None or database in {*self.schemas, *self.grants}
 
 
 def wanted_contents(ctx: Context) -> WantedContents:
-    """A lookup function that cannot be had (a bad schema) is reported by the planner, and nothing is read for it."""
+    """Return the desired contents. A lookup function with an invalid schema is omitted; the planner reports it."""
     lookup = wanted_lookup(ctx)
     function = lookup if isinstance(lookup, WantedLookup) else None
     return WantedContents(function, wanted_publications(ctx), wanted_schemas(ctx), compared_grants(ctx))

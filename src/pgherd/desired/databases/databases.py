@@ -1,4 +1,4 @@
-"""Which databases a cluster should have, and whose they are (spec lifecycle 4.7)."""
+"""Desired databases and their owners (spec lifecycle 4.7)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class WantedDatabase:
 
 @dataclass(frozen=True)
 class WantedDatabases:
-    """All that can be wanted, and what is wrong with the entries that are left out."""
+    """The valid databases, and the errors of skipped entries."""
 
     databases: tuple[WantedDatabase, ...]
     faults: tuple[Fault, ...] = ()
@@ -42,8 +42,8 @@ def similar_role(name: str, roles: WantedRoles) -> str:
 def wanted_databases(ctx: Context, roles: WantedRoles) -> WantedDatabases:
     """Return the databases of ``spec.databases``, then the prepared ones.
 
-    An entry with a bad name or an unknown owner is left out. A prepared database whose owner ``spec.databases`` names,
-    too, belongs to that one. What is wrong with a prepared one is a notice (:mod:`pgherd.desired.advice.databases`).
+    Entries with an invalid name or unknown owner are skipped. For a database in both sections, ``spec.databases`` sets
+    the owner. Problems of prepared databases are notices (:mod:`pgherd.desired.advice.databases`).
     """
     databases = []
     faults = []
@@ -57,7 +57,7 @@ def wanted_databases(ctx: Context, roles: WantedRoles) -> WantedDatabases:
             cure = f"add {owner} to spec.users"
             similar = similar_role(owner, roles)
             cure = f"did you mean {similar}? Otherwise {cure}" if similar else cure
-            faults.append(Fault(path, "the owner is no role of this cluster", cure, owner))
+            faults.append(Fault(path, "the owner is not a role of this cluster", cure, owner))
         else:
             databases.append(WantedDatabase(name, owner, path))
     named = {database.name for database in databases}

@@ -1,7 +1,7 @@
 """Secrets that a role had under another name: the option ``secret_name_template`` changed, or the role's namespace.
 
-Invariant: a former Secret holds the same login as the present one, until a person deletes it. So applications that
-read it keep working, also after a rotation.
+Invariant: a previous Secret holds the same credentials as the current one until the user deletes it. Applications that
+read it keep working, even after a rotation.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pgherd.facts import fingerprint
 from pgherd.facts.config_and_storage import SecretObject
 
 REPLACED_BY = "pgherd.io/replaced-by"
-"""Annotation of a former Secret: the name of the Secret that replaced it."""
+"""Annotation of a previous Secret: the name of the Secret that replaced it."""
 
 _DATE_LENGTH = len("261231")
 

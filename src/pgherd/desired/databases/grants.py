@@ -1,6 +1,6 @@
 """The privileges that ``spec.grants`` lists, one by one.
 
-Who gets a privilege on tables may also use their schema, because it is worth nothing otherwise.
+A privilege on tables includes USAGE on their schema, without which it would be useless.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _WRITES_SEQUENCES = frozenset({"INSERT", "UPDATE"})
 
 @dataclass(frozen=True)
 class WantedGrants:
-    """All that can be given, and what is wrong with the entries that are left out."""
+    """The valid grants, and the errors of skipped entries."""
 
     grants: frozenset[Grant] = frozenset()
     faults: tuple[Fault, ...] = ()
@@ -43,7 +43,7 @@ def wanted_grants(ctx: Context) -> WantedGrants:
 
 
 def _fault(path: str, entry: Entry) -> Fault | None:
-    """What belongs to PostgreSQL stays closed: ``pg_authid`` holds the verifiers of all passwords."""
+    """Validate an entry. System schemas are refused because ``pg_authid`` holds all password verifiers."""
     schema = entry.schema_ or ""
     if entry.tables and not schema:
         return Fault(path, "names tables and no schema", "add schema")
@@ -53,7 +53,7 @@ def _fault(path: str, entry: Entry) -> Fault | None:
     if not schema:
         on, possible = "a database", _ON_DATABASES
     if wrong := sorted(set(entry.privileges) - possible):
-        problem = f"{wrong[0]} is no privilege on {on}"
+        problem = f"{wrong[0]} is not a privilege on {on}"
         return Fault(f"{path}.privileges", problem, f"choose from {', '.join(sorted(possible))}")
     return None
 
@@ -70,9 +70,9 @@ def _grants(entry: Entry) -> Iterator[Grant]:
 
 
 def left_grants(ctx: Context) -> frozenset[Grant]:
-    """Privileges that ``spec.grants`` listed, lists no more, and that nothing else in the manifest gives.
+    """Return the privileges that were removed from ``spec.grants`` and that nothing else in the manifest grants.
 
-    A role of a prepared database keeps its privileges there: they may be those of its kind.
+    A role of a prepared database keeps its privileges there, because they may be its default ones.
     """
     wanted = wanted_grants(ctx).grants
     prepared = {
@@ -86,16 +86,16 @@ def left_grants(ctx: Context) -> frozenset[Grant]:
 
 
 def kept_grants(ctx: Context, grant: Grant) -> frozenset[Grant]:
-    """Of a privilege on all tables that is not listed any more: the single tables on which it still is."""
+    """For a removed privilege on all tables, return the grants on single tables that are still listed."""
     if not grant.is_on_all:
         return frozenset()
     return frozenset(wanted for wanted in wanted_grants(ctx).grants if replace(wanted, name=ALL_TABLES) == grant)
 
 
 def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:
-    """By database: what the catalogues have to be asked about.
+    """Return the grants to look up in the catalogs, by database.
 
-    A new entry counts once it is in the record, so that it can be taken back, whatever happens in between.
+    A new entry is included only after it is recorded, so that it can always be revoked later.
     """
     grants: dict[str, set[Grant]] = {}
     for grant in (wanted_grants(ctx).grants & ctx.declared.grants) | left_grants(ctx):

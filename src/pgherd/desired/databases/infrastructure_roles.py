@@ -1,12 +1,12 @@
 """The infrastructure roles that the configuration and its Secrets define (spec lifecycle 1.11, spec api 4.3).
 
-Three sources, in this order; of two roles with one name the later counts: ``infrastructure_roles_secrets`` (one role
+Three sources, in this order; of two roles with one name the later wins: ``infrastructure_roles_secrets`` (one role
 each), the deprecated ``infrastructure_roles_secret_name`` (numbered keys), and after each Secret the ConfigMap of the
-same name beside it (role name → YAML, with the password in the Secret). What is incomplete is left out; it does not
-hold the others back. Every definition gives a role or a complaint.
+same name beside it (role name → YAML, with the password in the Secret). An incomplete definition is skipped and does
+not hold the others back. Every definition gives a role or a complaint.
 
-Kinder than the reference: an entry whose keys are numbered (``template``) works, and reading numbered keys goes on to
-the first missing ``user<N>`` only.
+Unlike in the Zalando operator, entries with numbered keys (``template``) work, and reading stops only at the first
+missing ``user<N>``.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ NamedRole = tuple[str, InfrastructureRole]
 class RoleSource:
     """Content of one named Secret, and of the ConfigMap beside it; ``secret`` is None when there is none.
 
-    ``unread``: why nobody knows.
+    ``unread`` is the reason why they could not be read.
     """
 
     secret: Mapping[str, Secret] | None = field(repr=False)
@@ -43,7 +43,7 @@ class RoleSource:
 
 @dataclass(frozen=True)
 class InfrastructureRoles:
-    """Roles by name, and a fault for each one that is left out; ``unread``: why there may be more."""
+    """Roles by name, and an error for each one that is left out; ``unread``: why there may be more."""
 
     roles: Mapping[str, InfrastructureRole] = field(default_factory=dict)
     complaints: tuple[Fault, ...] = ()
@@ -70,7 +70,7 @@ def infrastructure_roles(config: OperatorConfiguration, sources: Mapping[str, Ro
     """Return the roles. ``sources``: ``secretname`` of a definition → content of the Secret and its ConfigMap."""
     roles: dict[str, InfrastructureRole] = {}
     complaints = [
-        Fault(f"{OPTION}[{index}]", "gives no role: it names no Secret", "add secretname")
+        Fault(f"{OPTION}[{index}]", "defines no role: it names no Secret", "add secretname")
         for index, definition in enumerate(config.kubernetes.infrastructure_roles_secrets)
         if not definition.secretname
     ]
@@ -103,7 +103,7 @@ def _of_definition(
             else "the configuration names no userkey and no defaultuservalue"
         )
         problem = (
-            f"Secret {definition.secretname} gives none: {missing}, and no ConfigMap of the same name describes one"
+            f"Secret {definition.secretname} defines none: {missing}, and no ConfigMap of the same name describes one"
         )
         complaints.append(Fault(SUBJECT, problem))
     return roles
@@ -116,7 +116,7 @@ def _of_secret(
         yield from _numbered(definition, secret, complaints)
         return
     if definition.details and definition.details in secret:
-        problem = f"Secret {definition.secretname} gives none: its key {definition.details} cannot hold a password"
+        problem = f"Secret {definition.secretname} defines none: its key {definition.details} cannot hold a password"
         complaints.append(Fault(SUBJECT, problem, "leave details out of the configuration"))
         return
     name = _text(secret, definition.userkey) or definition.defaultuservalue
@@ -146,7 +146,7 @@ def _complete(
     if not name or password is None or not password:
         where = f"infrastructure role {name}" if name else "an infrastructure role"
         missing = f"password (key {key or 'not given'})" if name else f"name (key {definition.userkey})"
-        complaints.append(Fault(where, f"has no {missing} in Secret {definition.secretname}, so it is not made"))
+        complaints.append(Fault(where, f"has no {missing} in Secret {definition.secretname}, so it is not created"))
         return
     yield name, InfrastructureRole(password=password, member_of=(group,) if group else ())
 
@@ -157,7 +157,7 @@ def _of_configmap(definition: RoleDefinition, source: RoleSource, complaints: li
         where = f"infrastructure role {name}"
         password = secret.get(name)
         if password is None or not password:
-            problem = f"stands in ConfigMap {definition.secretname} and has no password"
+            problem = f"is in ConfigMap {definition.secretname} and has no password"
             complaints.append(Fault(where, problem, f"add the key {name} to Secret {definition.secretname}"))
             continue
         try:

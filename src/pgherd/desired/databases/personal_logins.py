@@ -1,7 +1,7 @@
-"""Logins that people ask for with ``pgherd login``: a role of their own, whose password ends after an hour.
+"""Personal roles requested with ``pgherd login``, whose passwords expire after an hour.
 
-The role is named after the user as Kubernetes knows it, with a colon that no manifest can write, so it is nobody
-else's. It is no member of ``pam_role_name``, because logins of its members go to PAM and not to a password.
+The role is named after the Kubernetes user and contains a colon, so it cannot clash with a manifest role. It is not a
+member of ``pam_role_name``, whose members authenticate through PAM instead of a password.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from pgherd.desired.databases.teams import members_of
 from pgherd.facts.logins import PendingLogin
 
 VALID = timedelta(hours=1)
-"""From the moment when the request was made."""
+"""Lifetime of the password, counted from the request."""
 _LONGEST = 63
 
 
 @dataclass(frozen=True)
 class Rights:
-    """What a person gets. ``why`` is told to that person."""
+    """Privileges of a personal role. ``why`` is shown to the user."""
 
     superuser: bool
     admin: bool
@@ -38,7 +38,10 @@ def login_role(user: str) -> str:
 
 
 def rights_of(ctx: Context, pending: PendingLogin) -> Rights:
-    """By the teams; whoever may edit the manifest could give any role to anybody, and gets what a team member has."""
+    """Derive privileges from team membership.
+
+    Users who may edit the manifest get a team member's privileges, since they could grant themselves any role.
+    """
     for member in members_of(ctx.config, ctx.team, ctx.teams):
         if member.name == pending.user:
             return Rights(member.superuser, not member.superuser, f"a member of team {member.team}")

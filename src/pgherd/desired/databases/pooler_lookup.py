@@ -1,14 +1,14 @@
 """The function with which PgBouncer looks up a client's password (spec lifecycle 4.11, spec instance 4.4).
 
 PgBouncer runs ``SELECT * FROM <schema>.user_lookup($1)`` as the pooler's role and checks the client against the
-verifier that it gets. Without the function in a database nobody but the pooler's own role gets in.
+verifier that it gets. Without the function in a database, only the pooler's own role can log in.
 
 Invariants:
 
-* The signature is the reference's, so that either operator can replace the function of the other in place.
+* The signature is the Zalando operator's, so that either operator can replace the function of the other in place.
 * The function runs as a superuser, so nothing in it depends on the caller: every name is qualified, the search path is
   fixed, and only the pooler's role may call it.
-* The name of the schema means to us what it means in PgBouncer's query, where it stands without quotes.
+* The schema name is treated as an unquoted identifier, as in PgBouncer's query.
 """
 
 from __future__ import annotations
@@ -29,8 +29,9 @@ SELECT s.usename::text, s.passwd
   FROM pg_catalog.pg_shadow s
  WHERE s.usename = i_username AND (s.valuntil IS NULL OR s.valuntil > pg_catalog.now())
 """
-"""Superusers are looked up, too: the owner of a database often is one in manifests of the reference. A password past
-its ``VALID UNTIL`` is none, because a client could otherwise use a server connection that was made before."""
+"""Superusers are included, because Zalando manifests often make the database owner one. A password past ``VALID UNTIL``
+is withheld, because a client could otherwise reuse an existing server connection.
+"""
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ class WantedLookup:
 
 
 def wanted_lookup(ctx: Context) -> WantedLookup | Fault | None:
-    """What every database should hold; None without a pooler, a Fault when the schema's name cannot be used."""
+    """Return the function forevery database: None without a pooler, or a Fault if the schema name is unusable."""
     if not poolers(ctx):
         return None
     section = ctx.postgresql.spec.connection_pooler

@@ -4,7 +4,7 @@ Invariant: the same section gives the same result in the same order, whatever or
 sorts them, a file does not.
 
 A database ``d`` has the roles ``d_owner``, ``d_writer`` and ``d_reader``, and a schema ``s`` with roles of its own has
-``d_s_owner`` and so on. Each may have a login, with ``_user`` behind its name. An owner may do what a writer may, and a
+``d_s_owner`` and so on. Each may have a login, with the suffix ``_user``. An owner may do what a writer may, and a
 writer what a reader may, because each is a member of the next.
 """
 
@@ -22,7 +22,7 @@ from pgherd.errors import Fault
 from pgherd.fields.paths import path_of
 
 ADMINISTRATOR = "admin"
-"""May pass the owner roles on. The reference writes this name, whatever ``team_admin_role`` says."""
+"""Role that may grant the owner roles. The Zalando operator writes this name, whatever ``team_admin_role`` says."""
 
 _DEFAULT_SCHEMA = "data"
 _LONGEST_NAME = 63
@@ -50,7 +50,7 @@ class RoleSet:
 
     @property
     def owners(self) -> tuple[str, ...]:
-        """Whoever makes objects for the others: the owner, and its login where there is one."""
+        """Roles that create objects: the owner and its login role, if any."""
         return (self.owner, f"{self.owner}_user") if self.logins else (self.owner,)
 
 
@@ -83,7 +83,7 @@ class PreparedDatabase:
 
 @dataclass(frozen=True)
 class PreparedRole:
-    """``admin`` may make others members; ``path`` are the schemas in which names without one are looked for."""
+    """A role of a prepared database. ``admin`` may grant it; ``path`` is its ``search_path``."""
 
     name: str
     login: bool
@@ -95,14 +95,14 @@ class PreparedRole:
 
 @dataclass(frozen=True)
 class Prepared:
-    """All that can be made, and what is wrong with the entries that are left out."""
+    """The valid prepared databases, and the errors of skipped entries."""
 
     databases: tuple[PreparedDatabase, ...] = ()
     faults: tuple[Fault, ...] = ()
 
 
 def prepared_databases(ctx: Context) -> Prepared:
-    """Return them by name. A section that is there but empty means one, named like the cluster."""
+    """Return the prepared databases, sorted by name. An empty section means one database named after the cluster."""
     section = ctx.postgresql.spec.prepared_databases
     if section is None:
         return Prepared()
@@ -182,7 +182,7 @@ def _name_fault(path: str, name: str, meaning: str) -> Fault | None:
 
 
 def _role_fault(path: str, roles: RoleSet, taken: frozenset[str]) -> Fault | None:
-    """PostgreSQL cuts long names, and a role of the system would get the rights and members of this one."""
+    """Reject role names that PostgreSQL would truncate or that clash with a system role."""
     names = [role.name for role in _roles(roles, "", ())]
     longest = max(names, key=len)
     if len(longest) > _LONGEST_NAME:

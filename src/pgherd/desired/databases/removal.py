@@ -1,10 +1,10 @@
-"""Roles and databases that the manifest named and names no more, and what is to happen to them.
+"""Roles and databases that were removed from the manifest, and the policy for them.
 
 Invariants:
 
-* Only what is in the record can be removed (:mod:`pgherd.plan.comparison.declared`). What a person made never is.
-* A typing error removes nothing: whatever the manifest still mentions, in whatever way, has not left it, and while a
-  section cannot be used as a whole, nothing counts as gone.
+* Only recorded objects can be removed (:mod:`pgherd.facts.declared`), never those created by hand.
+* A typo removes nothing. An object that the manifest still mentions anywhere is kept, and nothing counts as removed
+  while a section is partly invalid.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def action(ctx: Context, what: str) -> str:
 
 
 def left(ctx: Context) -> Left:
-    """What is in the record and not in the manifest."""
+    """Return the objects that are recorded but no longer in the manifest."""
     if prepared_databases(ctx).faults:
         return Left()
     spec = ctx.postgresql.spec

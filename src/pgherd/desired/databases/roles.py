@@ -1,9 +1,9 @@
-"""Which database roles a cluster should have (spec lifecycle 4.2, 4.3; spec api 4.4).
+"""Desired database roles (spec lifecycle 4.2, 4.3; spec api 4.4).
 
-Invariant: a wanted role says what has to be there, never what must not be there. Flags, memberships and settings that
-somebody else gave stay; only a flag that is written with ``NO`` in front is taken away, because a person asked for it.
+Invariant: a desired role is additive. Flags, memberships and settings granted by others are kept. A flag is removed
+only if it is listed with the prefix ``NO``.
 
-Each kind of role is a source. Of two roles with one name the one of higher origin counts, at equal origin the later.
+Roles come from several sources. If two have the same name, the higher origin wins, then the later definition.
 """
 
 from __future__ import annotations
@@ -28,19 +28,18 @@ ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a
 """Names that a manifest may give to a role (spec api 2.4)."""
 
 _NAME_CURE = "use lower-case letters, digits, '-' and '_', in segments that start and end with a letter or digit"
-# PostgreSQL cuts longer names (NAMEDATALEN), so the role would be looked for under a name that it does not have.
+# PostgreSQL truncates longer names (NAMEDATALEN), so the role would never be found under its full name.
 _LONGEST_NAME = 63
 
 
 @dataclass(frozen=True, kw_only=True)
 class WantedRole:
-    """One role as it should be.
+    """Desired state of one role.
 
-    ``flags`` hold ``LOGIN`` or nothing of the kind; ``password`` is None for a role that has none, or whose Secret
-    could not be read (:attr:`waits_for_password`). ``admin`` is the role that may pass this one on. ``like`` is the
-    role that a rotated one stands for: its settings are copied while it is ``unused``, which means that its password is
-    not in the Secret yet. ``waits_for_secret``: its Secret is made first. ``formerly``: the name that
-    the role has while its owner is in no team.
+    ``flags`` never contains ``NOLOGIN``. ``password`` is None if the role has none or its Secret is unreadable
+    (:attr:`waits_for_password`). ``admin`` may grant this role. ``like`` is the parent of a rotated role, whose
+    settings are copied while the role is ``unused``, that is, not in the Secret yet. ``waits_for_secret``: the Secret
+    must be created first. ``formerly``: the role's name while its user is in no team.
     """
 
     name: str
@@ -57,13 +56,13 @@ class WantedRole:
 
     @property
     def waits_for_password(self) -> bool:
-        """It logs in by password, and the password is not known: it is left alone."""
+        """True if the role needs a password that is unknown. Such a role is left unchanged."""
         return "LOGIN" in self.flags and self.password is None and self.origin is not RoleOrigin.TEAM
 
 
 @dataclass(frozen=True, kw_only=True)
 class WantedRoles:
-    """All wanted roles by name, and what is wrong with those that are left out."""
+    """The desired roles by name, and the errors of skipped ones."""
 
     roles: Mapping[str, WantedRole]
     faults: tuple[Fault, ...] = ()
@@ -72,7 +71,7 @@ class WantedRoles:
 
     @property
     def names(self) -> frozenset[str]:
-        """Every name that the catalogues have to be asked for: the roles, their groups and their administrators."""
+        """Names to look up in the catalogs: the roles, their groups and their administrators."""
         roles = self.roles.values()
         groups = {group for role in roles for group in role.member_of}
         others = {name for role in roles for name in (role.admin, role.formerly) if name}
@@ -80,7 +79,7 @@ class WantedRoles:
 
 
 def wanted_roles(ctx: Context) -> WantedRoles:
-    """Return the role map; roles with a fault are left out, the others do not suffer from them."""
+    """Return the desired roles. Invalid ones are skipped without affecting the others."""
     faults: list[Fault] = []
     roles: dict[str, WantedRole] = {}
     sources = (_manifest_roles(ctx, faults), _infrastructure_roles(ctx, faults), _team_roles(ctx), _system_roles(ctx))
@@ -116,7 +115,7 @@ def _manifest_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedRole]:
     taken = reserved(ctx)
     for name, flags in (spec.users or {}).items():
         if name in taken:
-            continue  # pgherd.desired.advice says so
+            continue  # pgherd.desired.advice reports this
         normalised = _checked(f"spec.users.{name}", name, flags, faults)
         if normalised is None:
             continue
@@ -133,7 +132,7 @@ def _infrastructure_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedR
     taken = reserved(ctx)
     for name, role in sorted(ctx.infrastructure_roles.items()):
         if name in taken:
-            continue  # pgherd.desired.advice says so
+            continue  # pgherd.desired.advice reports this
         flags = _checked(f"infrastructure role {name}", name, role.flags, faults)
         if flags is not None:
             yield WantedRole(
@@ -147,7 +146,7 @@ def _infrastructure_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedR
 
 
 def _team_roles(ctx: Context) -> Iterator[WantedRole]:
-    """People whose role would have a name of the system's, or one that PostgreSQL cuts, get none."""
+    """Yield the roles of team members, except for reserved names and names that PostgreSQL would truncate."""
     options, taken = ctx.config.teams_api, reserved(ctx)
     deprecated = options.enable_team_member_deprecation
     for member in members_of(ctx.config, ctx.team, ctx.teams):
@@ -179,7 +178,7 @@ def _checked(path: str, name: str, flags: Iterable[str], faults: list[Fault]) ->
 
 
 def _system_roles(ctx: Context) -> Iterator[WantedRole]:
-    """Patroni makes them; their passwords are kept in line with their Secrets, and what they cannot work without."""
+    """Yield the roles that Patroni creates. Only their passwords and essential flags are reconciled."""
     users = ctx.config.users
     yield WantedRole(name=users.super_username, origin=RoleOrigin.SYSTEM, flags=frozenset({"SUPERUSER", "LOGIN"}))
     yield WantedRole(
@@ -214,10 +213,10 @@ def _stream_roles(ctx: Context) -> Iterator[WantedRole]:
 def _with_password(ctx: Context, role: WantedRole, taken: frozenset[str], faults: list[Fault]) -> Iterator[WantedRole]:
     """The role with the password of its Secret.
 
-    After a rotation the Secret names another role, which inherits from this one; this one then keeps the password that
-    it has, because somebody may still use it (spec lifecycle 4.5). While a rotation is under way the database learns
-    the next login first, and the present one stays as it is, unless it is the same role. A name that is ``taken`` would
-    give that role the password of this one.
+    After a rotation, the Secret names another role that inherits from this one. This role keeps its password, because
+    clients may still use it (spec lifecycle 4.5). During a rotation the next login is created first, and the current
+    one is unchanged unless it is the same role. A name in ``taken`` is refused, because that role would get this
+    password.
     """
     credential = ctx.credentials.get(role.name)
     if role.name in ctx.unusable_secrets:

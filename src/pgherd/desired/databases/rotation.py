@@ -1,10 +1,11 @@
-"""Which roles get new passwords from time to time, and how (spec lifecycle 4.5, spec api 2.6.9).
+"""Password rotation policy (spec lifecycle 4.5, spec api 2.6.9).
 
-Two ways. *By a new login*: each rotation makes a role ``<role><YYMMDD>`` that is a member of the role, and the former
-login works on until it is removed, so nobody has to read the Secret at once. *In place*: the role itself gets another
-password, and whoever has not read the Secret by then is refused. Roles that pods or the stream operator know by name
-rotate in place, whichever list they stand in (the reference gives them new names, and locks its own pods out: spec
-lifecycle W-22).
+With a *new login*, each rotation creates a member role ``<role><YYMMDD>``. The previous login works until it is
+dropped, so clients need not reread the Secret immediately. *In place*, the role's own password changes, and clients
+with the old one are refused.
+
+Roles that pods or the stream operator know by name always rotate in place. The Zalando operator renames them and locks
+out its own pods (spec lifecycle W-22).
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 
 NEXT_USERNAME, NEXT_PASSWORD = "nextUsername", "nextPassword"
-"""Keys of the Secret while a rotation is under way: what the database is about to let in."""
+"""Secret keys that hold the next credentials during a rotation."""
 ROTATED = "pgherd.io/rotated"
 """Annotation of the Secret, and of pooler pods: when the login was rotated last."""
 
 _BY_NAME = (RoleOrigin.SYSTEM, RoleOrigin.STREAM)
 _DATE = re.compile(r"[0-9]{6}")
 _LONGEST = 36500
-"""Days; an option may hold more than a date can."""
+"""Upper bound in days, because an option's value could overflow a date."""
 
 
 class Rotation(StrEnum):
@@ -35,7 +36,7 @@ class Rotation(StrEnum):
 
 
 def rotation(ctx: Context, secret: RoleSecret) -> Rotation | None:
-    """How the role rotates by itself; None when it does not."""
+    """Return the role's automatic rotation method, or None."""
     spec = ctx.postgresql.spec
     ignored, in_place = spec.users_ignoring_secret_rotation or (), spec.users_with_in_place_secret_rotation or ()
     if ctx.is_standby or secret.origin is RoleOrigin.INFRASTRUCTURE or secret.role in ignored:
@@ -60,14 +61,13 @@ def interval(ctx: Context) -> timedelta:
 
 
 def retention(ctx: Context) -> timedelta:
-    """Time for which a former login is kept: at least two intervals, so that it outlives its successor's first day."""
+    """Retention of a previous login: at least two intervals, so that it outlives its successor's first day."""
     days = min(_LONGEST, ctx.config.users.password_rotation_user_retention)
     return max(timedelta(days=days), 2 * interval(ctx))
 
 
 def new_login(role: str, present: str, today: date) -> str:
-    """Name of the next login: the role with today's date, or the first later one after that of the ``present`` login,
-    which may have been made today."""
+    """Return the next login name: the role with today's date, or a later date if the current login already uses it."""
     former = login_date(role, present)
     return f"{role}{max(today, former + timedelta(days=1)) if former else today:%y%m%d}"
 

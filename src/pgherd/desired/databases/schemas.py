@@ -1,8 +1,7 @@
 """Schemas, privileges and extensions of prepared databases (spec lifecycle 4.8, 4.9).
 
-PostgreSQL gives privileges on future objects for each role that makes them, so every owner has its own entry. What is
-wanted here is compared with the catalogues at every look. A role, a login or a schema that is switched on later
-therefore gets the same privileges as one of the first day (spec lifecycle W-23).
+Default privileges apply per creating role, so every owner has its own entry. They are compared with the catalogs on
+every observation. Roles and schemas added later therefore get the same privileges (spec lifecycle W-23).
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class WantedSchema:
 
 @dataclass(frozen=True)
 class WantedSchemas:
-    """What one database should have. ``source`` is the field of the manifest that describes it."""
+    """Desired schemas of one database. ``source`` is the field of the manifest that describes it."""
 
     source: str
     schemas: tuple[WantedSchema, ...] = ()
@@ -51,17 +50,17 @@ class WantedSchemas:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The schemas that the catalogues have to be asked for."""
+        """Schemas to look up in the catalogs."""
         return tuple(sorted({*(schema.name for schema in self.schemas), *(schema for _, schema in self.extensions)}))
 
     @property
     def creators(self) -> tuple[str, ...]:
-        """The roles whose default privileges the catalogues have to be asked for."""
+        """Roles whose default privileges are looked up in the catalogs."""
         return tuple(sorted({creator.role for creator in self.defaults}))
 
 
 def wanted_schemas(ctx: Context) -> Mapping[str, WantedSchemas]:
-    """Return them by database."""
+    """Return the desired schemas by database."""
     return {database.name: _schemas_of(ctx, database) for database in prepared_databases(ctx).databases}
 
 
@@ -80,7 +79,7 @@ def _schemas_of(ctx: Context, database: PreparedDatabase) -> WantedSchemas:
 
 
 def _logins(ctx: Context, owner: str) -> frozenset[str]:
-    """The role, and the login that stands for it after a rotation: what that one makes belongs to it."""
+    """Return the role and its rotated login, which owns the objects that it creates."""
     credential = ctx.credentials.get(owner)
     return frozenset({owner, credential.username} if credential is not None else {owner})
 
@@ -90,7 +89,7 @@ def _schema(database: PreparedDatabase, schema: PreparedSchema) -> WantedSchema:
     role_sets = (database.roles, schema.roles) if schema.roles else (database.roles,)
     granted = {(role, "USAGE") for roles in role_sets for role in (roles.reader, roles.writer)}
     if schema.name == PUBLIC_SCHEMA:
-        # It is there from the start, and people rely on who owns it; its owner role may do in it what an owner may.
+        # This schema already exists and users rely on its ownership, so the owner role only gets privileges on it.
         granted |= {(owner, "CREATE"), (owner, "USAGE")}
     return WantedSchema(schema.name, owner, frozenset(granted), f"{database.source}.schemas")
 

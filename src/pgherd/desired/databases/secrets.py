@@ -1,6 +1,6 @@
-"""Secrets of database roles (spec objects 8): which there are, and what they look like.
+"""Secrets of database roles (spec objects 8).
 
-The password of a role is what its Secret in the cluster holds. A password is drawn only for a Secret that does not
+The password of a role is what its Secret in the cluster holds. A password is generated only for a Secret that does not
 exist yet. Infrastructure roles take theirs from the Secret that the configuration names.
 """
 
@@ -78,12 +78,12 @@ def desired_role_secret(ctx: Context, secret: RoleSecret) -> Manifest:
 
 
 def encoded(text: str) -> str:
-    """Return text as ``data`` of a Secret has it."""
+    """Encode text for a Secret's ``data``."""
     return b64encode(text.encode()).decode()
 
 
 def encoded_secret(value: Secret) -> Secret:
-    """Return a value as ``data`` of a Secret has it, still hidden."""
+    """Encode a secret value for a Secret's ``data``, keeping it hidden."""
     return Secret(encoded(value.reveal()))
 
 

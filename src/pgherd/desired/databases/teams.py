@@ -12,9 +12,9 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.facts.teams import AdditionalTeams, TeamMap, Teams
 
 TEAM = "pgherd.team"
-"""Setting on a member's role: by it the role is known when the member is in no team any more."""
+"""Role setting that identifies a team role, even after the member has left all teams."""
 LEFT = "pgherd.left"
-"""Setting on the role of a former member: when its login was taken."""
+"""Role setting of a departed member: the time at which LOGIN was revoked."""
 
 
 @dataclass(frozen=True)
@@ -52,7 +52,7 @@ def members_of(config: OperatorConfiguration, owner: str, teams: Teams) -> Itera
 
 
 def _beyond(teams: TeamMap, owner: str) -> list[str]:
-    """Teams that can be reached from the owner, without it; a circle ends where it began."""
+    """Return the teams reachable from the owner, excluding the owner. Cycles are allowed."""
     reached, ahead = dict[str, None](), [owner]
     while ahead:
         for team in teams.get(ahead.pop(0), ()):

@@ -28,7 +28,9 @@ def desired_critical_budget(ctx: Context) -> Manifest:
 
 
 def desired_pooler_budget(ctx: Context, role: ServiceRole) -> Manifest:
-    """Let one pod of a pooler be evicted at a time. The reference has no such budget: a drain may take all of them."""
+    """Let one pod of a pooler be evicted at a time. The Zalando operator has no such budget: a drain may take all of
+    them.
+    """
     bound = {"maxUnavailable": "100%" if _relaxed(ctx) else 1}
     return _budget(ctx, pooler_name(ctx, role), bound, pooler_selector(ctx, role), pooler_labels(ctx, role))
 
@@ -44,7 +46,7 @@ def _minimum(ctx: Context) -> int:
 
 
 def _relaxed(ctx: Context) -> bool:
-    """The number in the manifest counts here, not the bounded one."""
+    """True if budgets are relaxed. Uses the manifest's instance count, before limits are applied."""
     return ctx.config.kubernetes.enable_pod_disruption_budget is False or ctx.postgresql.spec.number_of_instances <= 0
 
 

@@ -1,4 +1,4 @@
-"""Endpoints and the objects that Patroni makes for itself (spec objects 6).
+"""Endpoints and the objects that Patroni creates for itself (spec objects 6).
 
 Invariant: addresses and Patroni's annotations are never ours. What is applied here is metadata; server-side apply
 leaves the rest to its owner, so a changed owner reference cannot wipe the leader (spec objects Q9).
@@ -38,7 +38,7 @@ def desired_adopted(ctx: Context) -> tuple[Manifest, ...]:
     """Return the metadata for objects that others create: to be applied only to those that exist.
 
     These are Patroni's ConfigMaps or Endpoints, its ``-config`` service, and in Endpoints mode the Endpoints that
-    Kubernetes makes for the replica service. Without owner references and inherited annotations their metadata is
+    Kubernetes creates for the replica service. Without owner references and inherited annotations their metadata is
     empty: what an earlier configuration put there has to go.
     """
     if ctx.uses_configmaps:

@@ -1,9 +1,9 @@
 """The NetworkPolicy of a cluster: who may reach its database pods and poolers (option ``enable_network_policies``).
 
-Invariant: whoever keeps the cluster alive gets in. These are its own pods, whatever port they need; the operator and
-the console beside it, by their namespace; database pods of other clusters, which copy this one or follow it; and the
-kubelet of a pod's node, whom no policy keeps out (Kubernetes documentation, "Network Policies"). What the pods
-themselves reach is not limited: API server, archives and name servers may be anywhere.
+Invariant: traffic that the cluster depends on is always allowed. That covers its own pods on any port, the namespace of
+the operator and console, and database pods of other clusters, for clones and standbys. No policy blocks the node's
+kubelet (Kubernetes documentation, "Network Policies"). Egress is unrestricted, because the API server, archives and DNS
+servers may be anywhere.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from pgherd.desired.poolers.sidecars import PLACES
 
 POSTGRESQL = 5432
 _MONITORING = 8080
-"""Where the image of the reference shows what its database does."""
+"""Port of Spilo's monitoring interface."""
 _ANY = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "Exists"}]}
 _APPLICATION, _POOLER = "application", "db-connection-pooler"
 
 
 def operators(ctx: Context) -> list[Manifest]:
-    """Peers that may reach every port; empty while nobody can tell where the operator is."""
+    """Peers that may reach every port; empty if the operator's location is unknown."""
     namespaces = [ctx.operator_namespace] if ctx.operator_namespace else []
     return _peers([*namespaces, *ctx.config.kubernetes.network_policy_operators])
 
@@ -57,7 +57,7 @@ def desired_network_policy(ctx: Context) -> Manifest:
 
 
 def _pods(ctx: Context) -> Manifest:
-    """Database pods and poolers, and no pod of an application that bears the cluster's name, too."""
+    """Select database and pooler pods, but not application pods with the same cluster label."""
     labels = base_labels(ctx)
     application = labels.pop(_APPLICATION, None)
     if application is None:
@@ -67,7 +67,7 @@ def _pods(ctx: Context) -> Manifest:
 
 
 def _peers(places: Iterable[str]) -> list[Manifest]:
-    """Of names of namespaces, and of address ranges."""
+    """Convert namespace names and address ranges to peers."""
     return [
         {"ipBlock": {"cidr": place}}
         if "/" in place
@@ -81,6 +81,6 @@ def _ports(numbers: Sequence[int]) -> list[Manifest]:
 
 
 def _declared(ctx: Context) -> list[Manifest]:
-    """Ports of the manifest's and the configuration's sidecars, which somebody reaches already."""
+    """Return the ports that sidecars declare, which may already have clients."""
     ports = [port for container in sidecars(ctx, pod_volumes(ctx)).containers for port in container.get("ports", ())]
     return [{"port": port["containerPort"], "protocol": port.get("protocol", "TCP")} for port in ports]

@@ -1,6 +1,6 @@
-"""Services of the primary and of the replicas (spec objects 5). Both exist for every cluster.
+"""Services of the primary and of the replicas (spec objects 5). Both exist forevery cluster.
 
-How a service is reached from outside (spec objects 5.2 to 5.4), for database and pooler services alike.
+The exposure rules (spec objects 5.2 to 5.4) also apply to pooler Services.
 """
 
 from __future__ import annotations
@@ -45,12 +45,12 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
 
 _DNS_LABEL = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?")
 _LONGEST_NAME = 58
-_NOBODY = "127.0.0.1/32"
+_LOCALHOST_ONLY = "127.0.0.1/32"
 
 
 @dataclass(frozen=True)
 class Exposure:
-    """Answer to "what type of service": ``node_port`` 0 = Kubernetes chooses."""
+    """Type of a Service. If ``node_port`` is 0, Kubernetes chooses the port."""
 
     type: str
     node_port: int = 0
@@ -59,7 +59,7 @@ class Exposure:
 def exposure(ctx: Context, role: ServiceRole, *, pooler: bool = False) -> Exposure:
     """Node port first, then load balancer; the manifest's switch decides over the option.
 
-    A fixed node port counts only together with the manifest's own switch.
+    A fixed node port applies only together with the manifest's own switch.
     """
     subject = f"{role.value}_pooler" if pooler else role.value
     spec, options = ctx.postgresql.spec, ctx.config.load_balancer
@@ -81,8 +81,8 @@ def service_spec(
     if exposed.type != "ClusterIP":
         spec["externalTrafficPolicy"] = ctx.config.load_balancer.external_traffic_policy
     if exposed.type == "LoadBalancer":
-        # Open to nobody unless the manifest says to whom.
-        spec["loadBalancerSourceRanges"] = list(ctx.postgresql.spec.allowed_source_ranges or ()) or [_NOBODY]
+        # Closed unless the manifest lists source ranges.
+        spec["loadBalancerSourceRanges"] = list(ctx.postgresql.spec.allowed_source_ranges or ()) or [_LOCALHOST_ONLY]
     port = {"name": port_name, "port": 5432, "targetPort": target_port, "nodePort": exposed.node_port or None}
     return present({**spec, "selector": selector, "ports": [present(port)]})
 

@@ -1,1 +1,1 @@
-"""Patroni's configuration: what a new cluster starts with, and what a living one is told."""
+"""Patroni's configuration: bootstrap settings for new clusters and patches for running ones."""

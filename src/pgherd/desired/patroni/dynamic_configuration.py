@@ -3,7 +3,7 @@
 Invariants:
 
 * The patch is computed from what Patroni reports, so after it was applied the next one is empty.
-* What the manifest does not mention is not touched.
+* Keys that the manifest does not mention are left unchanged.
 * A key that only an earlier manifest mentioned goes back to the image's value, when the caller names it in ``dropped``;
   the configuration itself does not show who set a key.
 """
@@ -27,8 +27,7 @@ Patch = dict[str, Any]
 
 _NUMBERS = ("loop_wait", "maximum_lag_on_failover", "retry_timeout", "ttl")
 _KEPT = {"wal_level": "logical"}
-"""Parameters that stay when the manifest does not ask for them any more: that costs nothing, and the way back a restart
-of every member."""
+"""Parameters that are kept when the manifest no longer needs them, because reverting would restart every member."""
 QUORUM, QUORUM_SINCE = "quorum", 4
 """The value of ``synchronous_mode``, and the first major version of Patroni that has it."""
 _SYNCHRONOUS = ("synchronous_mode", "synchronous_mode_strict")
@@ -56,7 +55,7 @@ NO_KEYS = Keys()
 
 
 def managed_keys(ctx: Context) -> Keys:
-    """Return the keys that the manifest has a say in now; the configuration's failsafe mode is there anyway."""
+    """Return the keys that the manifest currently manages. The operator's failsafe mode applies regardless."""
     patroni = ctx.postgresql.spec.patroni
     settings = set()
     if patroni is not None:
@@ -85,7 +84,7 @@ def configuration_patch(ctx: Context, effective: Configuration, dropped: Keys = 
 
 
 def unsettled_keys(ctx: Context, effective: Configuration, dropped: Keys) -> Keys:
-    """Return those of the ``dropped`` keys whose effect is still there."""
+    """Return the ``dropped`` keys that are still in effect."""
     patch = configuration_patch(ctx, effective, dropped)
     parameters = _mapping(_mapping(patch.get("postgresql")).get("parameters"))
     return Keys(
@@ -135,9 +134,9 @@ def _synchronous(ctx: Context, effective: Configuration, dropped: Collection[str
 
 
 def _knows_quorum(ctx: Context, effective: Configuration) -> bool:
-    """Patroni 3 reads the word as false, and commits would wait for no replica.
+    """True if ``quorum`` is safe to set. Patroni 3 reads it as false, so commits would wait for no replica.
 
-    While no member says its version, a mode that an earlier pass chose stays.
+    While no member reports its version, the mode from an earlier pass is kept.
     """
     major = patroni_major(ctx.patroni_version)
     return major >= QUORUM_SINCE if major else effective.get("synchronous_mode") is not True
@@ -151,7 +150,7 @@ def _failsafe(ctx: Context, effective: Configuration, dropped: Collection[str]) 
 
 
 def _change(key: str, value: Any, effective: Configuration) -> Patch:
-    """``None`` is wanted to be absent."""
+    """Return the patch for one key. ``None`` removes it."""
     return {} if effective.get(key) == value else {key: value}
 
 
@@ -167,7 +166,7 @@ def _slots(ctx: Context, effective: Configuration, dropped: Collection[str]) -> 
     for name in sorted(slots):
         properties = current.get(name)
         if properties != slots[name]:
-            # Patroni merges: a property that is not wanted any more has to be taken out by name.
+            # Patroni merges patches, so an obsolete property must be removed explicitly.
             gone = dict.fromkeys(_mapping(properties).keys() - slots[name].keys())
             patch[name] = {**gone, **slots[name]}
     return patch | {name: None for name in sorted(dropped) if name in current and name not in slots}

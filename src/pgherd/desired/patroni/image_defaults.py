@@ -1,8 +1,7 @@
-"""What the image begins the dynamic configuration of a new cluster with, and what a key that left the manifest returns
-to (spec instance 2).
+"""The image's initial dynamic configuration, to which keys removed from the manifest return (spec instance 2).
 
-``max_connections`` is not here: it follows the memory of the pod, which nobody outside knows, so it returns to
-Patroni's own default.
+``max_connections`` is omitted. The image derives it from the pod's memory, which the operator does not know, so it
+returns to Patroni's default instead.
 """
 
 from __future__ import annotations

@@ -15,19 +15,20 @@ from pgherd.facts.view import fields
 
 @dataclass(frozen=True)
 class Present:
-    """Values as text. ``is_whole`` is false while Patroni's configuration is unknown: then only those are here that the
-    pods have from their template."""
+    """Parameter values as text. If Patroni's configuration is unknown, ``is_whole`` is false and only the pod
+    template's values are included.
+    """
 
     values: Mapping[str, str]
     is_whole: bool
 
     def is_known(self, name: str) -> bool:
-        """Whether the present value of a parameter is known, or that it has none."""
+        """True if the parameter's current value, or its absence, is known."""
         return self.is_whole or name in LOCAL_PARAMETERS
 
 
 def present_parameters(observed: Observed) -> Present | None:
-    """Those that the pods and Patroni have as of the last manifest; None for a cluster that is not made yet."""
+    """Return the parameters of the pods and Patroni, or None if the cluster does not exist yet."""
     if not observed.is_made:
         return None
     patroni = observed.patroni
@@ -50,7 +51,7 @@ def _configuration(observed: Observed) -> str:
 
 
 def _local(configuration: str) -> Mapping[str, Any]:
-    """What the pod template gives the members beside Patroni's configuration."""
+    """Return the parameters that the pod template sets outside Patroni's dynamic configuration."""
     try:
         return dict(json.loads(configuration)["postgresql"]["parameters"])
     except (ValueError, KeyError, TypeError):

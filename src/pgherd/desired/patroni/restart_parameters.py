@@ -1,4 +1,4 @@
-"""Parameters that PostgreSQL takes over only at its start: those with the context ``postmaster``.
+"""Parameters that require a restart: those with the context ``postmaster``.
 
 From ``postgres --describe-config`` of all versions that pgherd runs; a test compares. Parameters of extensions are not
 known here.

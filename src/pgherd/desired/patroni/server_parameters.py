@@ -1,10 +1,9 @@
-"""Parameters of PostgreSQL by the kind of their values, and what is wrong with one that a manifest gives.
+"""Types of PostgreSQL parameters, and validation of their values.
 
-Patroni leaves out of the server's configuration what it cannot read, and says so only in its log. So somebody who
-writes ``work_mem: 64M`` would wait for an effect that never comes.
+Patroni drops invalid parameters and only logs this, so ``work_mem: 64M`` would silently have no effect.
 
-The names are those that Patroni knows for the versions 12 and newer; a test compares. Names with a dot belong to
-extensions and are not checked, nor are words (``wal_level``) and texts.
+The names are those that Patroni knows for PostgreSQL 12 and later, which a test verifies. Extension parameters (with a
+dot), enums and strings are not checked.
 """
 
 from __future__ import annotations
@@ -111,14 +110,14 @@ KINDS: Mapping[str, str] = {
     for kind, names in ((SWITCH, _SWITCHES), (SIZE, _SIZES), (TIME, _TIMES), (NUMBER, _NUMBERS), (OTHER, _OTHERS))
     for name in names.split()
 }
-"""Name in small letters → what its value is."""
+"""Value type by lower-case name."""
 OF_RECOVERY = frozenset(_OF_RECOVERY.split())
-"""What Patroni writes itself, whatever the manifest says."""
+"""Recovery parameters, which Patroni sets regardless of the manifest."""
 
 _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
 _OWN_UNITS = {"max_wal_size": "MB", "min_wal_size": "MB", "shared_buffers": "8kB"}
-"""What a number without a unit counts, where it is not kB."""
+"""Default units other than kB."""
 _CURES = {
     SWITCH: "write on or off",
     SIZE: "write an amount as 64MB (kB, MB, GB, TB)",
@@ -130,7 +129,7 @@ _NUMBER = re.compile(r"\s*([-+]?(?:0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?
 
 
 def parameter_fault(path: str, name: str, value: str) -> Fault | None:
-    """Why Patroni ignores a parameter of a manifest; None when it does not, or when that is not known here."""
+    """Reason why Patroni ignores a parameter of a manifest; None when it does not, or when that is not known here."""
     if "." in name or "$(" in value:  # of an extension, or put together by Kubernetes
         return None
     if name.lower() in OF_RECOVERY:
@@ -139,7 +138,7 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
     if kind is None:
         near = nearest(name.lower(), KINDS)
         cure = f"did you mean {near}?" if near else "remove it"
-        return Fault(path, "is no parameter of PostgreSQL and is ignored", cure)
+        return Fault(path, "is not a PostgreSQL parameter and is ignored", cure)
     if _can_be_read(kind, value):
         return None
     meant = _meant(kind, value)

@@ -1,7 +1,7 @@
 """``SPILO_CONFIGURATION``: what a pod needs to know before there is a cluster (spec objects 3.1 to 3.3).
 
 Invariant: the text below ``postgresql`` and ``bootstrap.initdb`` decides whether pods are recreated; all that can be
-changed in a running cluster stands below ``bootstrap.dcs`` and is compared nowhere: later it travels through Patroni's
+changed in a running cluster is below ``bootstrap.dcs`` and is compared nowhere: later it travels through Patroni's
 REST API (:mod:`pgherd.desired.patroni.dynamic_configuration`).
 """
 
@@ -46,9 +46,10 @@ _INITDB_FLAGS = frozenset({"data-checksums", "debug", "no-locale", "noclean", "n
 _INITDB_DEFAULTS = {"auth-host": "scram-sha-256", "auth-local": "trust"}
 
 _NOT_AT_FIRST = frozenset({"default_transaction_read_only"})
-"""Patroni makes the roles of a new cluster in ordinary transactions. So these come later, like any change."""
+"""Applied only after bootstrap, because Patroni creates the initial roles in ordinary transactions."""
 
-# The reference writes these five as escapes. Only byte equality with what it wrote needs that (spec objects Q10).
+# The Zalando operator writes these five as escapes. Only byte equality with what it wrote needs that (spec objects
+# Q10).
 _ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"})
 
 
@@ -63,7 +64,7 @@ def spilo_configuration(ctx: Context) -> str:
 
 
 def compact_json(value: Any) -> str:
-    """Return JSON as the reference writes it: no blanks, UTF-8, ``<``, ``>`` and ``&`` as escapes."""
+    """Return JSON as the Zalando operator writes it: no blanks, UTF-8, ``<``, ``>`` and ``&`` as escapes."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).translate(_ESCAPES)
 
 
@@ -85,7 +86,7 @@ def failsafe_mode(ctx: Context) -> bool | None:
 
 
 def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
-    """Return what a new cluster starts its dynamic configuration with, in the reference's order of keys."""
+    """Return what a new cluster starts its dynamic configuration with, in the Zalando operator's order of keys."""
     patroni = ctx.postgresql.spec.patroni
     dcs: dict[str, Any] = {}
     if patroni is not None:

@@ -1,6 +1,6 @@
 """Patroni's section ``standby_cluster``: what the cluster follows (spec lifecycle 7.4).
 
-A new cluster gets it from its pods' environment, when it is made. From then on it is changed here.
+A new cluster takes it from the pod environment. Later changes are patched in by this module.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pgherd.desired.context import Context
 
 SECTION = "standby_cluster"
 _FROM_ARCHIVE, _FROM_SOURCE = "bootstrap_standby_with_wale", "basebackup_fast_xlog"
-# The variable is empty in a container. Below the root of a pod that is a process, each member has its own folders.
+# The variable is empty in a container. Pods that run as local processes each have their own root directory.
 _RESTORE = (
     'envdir "$PGHERD_POD_ROOT/run/etc/wal-e.d/env-standby" "$PGHERD_POD_ROOT/scripts/restore_command.sh" "%f" "%p"'
 )
@@ -34,7 +34,7 @@ def standby_change(ctx: Context, effective: Mapping[str, Any], dropped: Collecti
 
 
 def _source(ctx: Context, standby: Standby, present: Mapping[str, Any]) -> dict[str, Any]:
-    """The address of a Service instead of its name: that reaches it also where pods resolve no names."""
+    """Return the source settings. They use the Service's address, which works even if pods have no DNS."""
     host = standby.standby_host or None
     known = (host, ctx.source_address)
     return {

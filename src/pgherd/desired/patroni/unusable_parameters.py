@@ -1,7 +1,7 @@
-"""Values that PostgreSQL can read and cannot start with, or with which pgherd cannot work.
+"""Well-formed parameter values that prevent PostgreSQL from starting or pgherd from working.
 
 Invariant: such a value never reaches a server that runs without it. A new cluster that has one is refused. An existing
-cluster goes on with the value that it has, and a notice names the field.
+cluster keeps its current value, and a notice names the field.
 
 Only rules that need no server are here. Others are tried out in the primary's pod before a change is sent
 (:mod:`pgherd.observe.parameter_trial`).
@@ -88,7 +88,7 @@ def _memory(ctx: Context, written: Written) -> Iterator[Unusable]:
     limits: Mapping[str, str] = postgres_resources(ctx)[0].get("limits", {}) if size is not None else {}
     if size is None or "memory" not in limits:
         return
-    # Huge pages count beside the limit of the memory.
+    # Huge pages are not part of the memory limit.
     available = sum(parse(limit) for kind, limit in limits.items() if kind != "cpu")
     if size >= available:
         problem = f"does not fit into the memory of the pod (its limit is {limits['memory']})"

@@ -20,7 +20,7 @@ def tolerations(ctx: Context) -> list[Manifest]:
 
 
 def pod_affinity(ctx: Context, labels: dict[str, str]) -> Manifest:
-    """Affinity of database and pooler pods; ``labels`` are those that shall not meet on one node."""
+    """Affinity of database and pooler pods; ``labels`` select the pods that must not share one node."""
     return present({"nodeAffinity": node_affinity(ctx), "podAntiAffinity": _anti_affinity(ctx, labels)})
 
 
@@ -48,7 +48,7 @@ def node_affinity(ctx: Context, *, with_manifest: bool = True) -> Manifest:
 
 
 def readiness_labels_dropped(ctx: Context) -> bool:
-    """Whether the manifest's required node affinity keeps the readiness labels out (spec objects Q3)."""
+    """True if the manifest's required node affinity keeps the readiness labels out (spec objects Q3)."""
     affinity = ctx.postgresql.spec.node_affinity or {}
     required = (affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms")
     merge = ctx.config.kubernetes.node_readiness_label_merge
@@ -56,7 +56,7 @@ def readiness_labels_dropped(ctx: Context) -> bool:
 
 
 def _readiness_expressions(ctx: Context) -> list[Manifest]:
-    """Sorted by key: the reference's order is random (spec objects Q18)."""
+    """Sorted by key: the Zalando operator's order is random (spec objects Q18)."""
     labels = ctx.config.kubernetes.node_readiness_label
     return [{"key": key, "operator": "In", "values": [labels[key]]} for key in sorted(labels)]
 

@@ -49,7 +49,7 @@ def standby_environment(ctx: Context) -> Environment:
 
 
 def clone_without_archive(ctx: Context) -> bool:
-    """Whether a point-in-time clone names no archive and none is configured: the pod cannot start from anything."""
+    """True if a point-in-time clone names no archive and none is configured: the pod cannot start from anything."""
     clone = ctx.postgresql.spec.clone
     return bool(
         clone is not None

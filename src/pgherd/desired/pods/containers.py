@@ -1,4 +1,4 @@
-"""What database container and backup job have in common (spec objects 4.3)."""
+"""Settings shared by the database container and the backup job (spec objects 4.3)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""Environment lists of containers: entries, who wins on a name that is taken, and what stays data.
+"""Container environments: entries, precedence and escaping.
 
 Kubernetes expands ``$(NAME)`` in the value of a variable and turns ``$$`` into ``$``. In ``spec.env`` and in the
-environment ConfigMap that is the language people write, and it passes unchanged. Everywhere else (parameters, names,
+environment ConfigMap that is intended, and it passes unchanged. Everywhere else (parameters, names,
 paths) a dollar sign is data, so :func:`variable` escapes what Kubernetes would otherwise change, and nothing more:
-text without such a sequence, which is nearly all, is what the reference writes.
+text without such a sequence, which is nearly all, is what the Zalando operator writes.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ def variable(name: str, value: str | None) -> Manifest:
 def hidden_variable(name: str, value: SecretStr) -> Manifest:
     """A variable from a credential of the configuration or the manifest.
 
-    In clear text, as it will stand in the Kubernetes object: the reference offers no other way for these few. Whoever
-    shows a manifest to a person hides environment values.
+    The value appears in clear text in the object, as with the Zalando operator. Code that displays manifests must hide
+    environment values.
     """
     return variable(name, value.get_secret_value())
 
@@ -59,7 +59,7 @@ def secret_variable(name: str, secret: str, key: str) -> Manifest:
 
 
 def user_variable(entry: Manifest) -> Manifest:
-    """An entry as a person wrote it; an empty value is left out, ``$(NAME)`` keeps its meaning."""
+    """An entry as a user wrote it; an empty value is left out, ``$(NAME)`` keeps its meaning."""
     cleaned: Manifest = without_nulls(entry)
     if cleaned.get("value") == "":
         del cleaned["value"]
@@ -80,7 +80,7 @@ def appended(environment: Iterable[Manifest], more: Iterable[Manifest]) -> Envir
 def overriding(environment: Iterable[Manifest], generated: Iterable[Manifest]) -> Environment:
     """``++`` with the outcome of a container runtime: a generated entry replaces an earlier one of the same name.
 
-    The reference writes both (spec objects Q14); the runtime keeps the last. A list with a name twice cannot be
+    The Zalando operator writes both (spec objects Q14); the runtime keeps the last. A list with a name twice cannot be
     applied.
     """
     last = {entry["name"]: entry for entry in generated}

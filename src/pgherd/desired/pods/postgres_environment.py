@@ -2,7 +2,7 @@
 
 The order decides: what the operator owns comes first, then ``spec.env``, clone and standby, the environment Secret, the
 environment ConfigMap, WAL and log settings, TLS. Of two variables with one name, in whatever letter case, the first
-counts.
+wins.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ def _from_configmap(ctx: Context) -> Environment:
 
 
 def _archive_environment(ctx: Context) -> Environment:
-    """Block B7. The uid of the resource is part of the path: one that is made anew gets an archive of its own."""
+    """Block B7. The uid of the resource is part of the path: a recreated cluster gets a new archive."""
     cloud = ctx.config.aws_or_gcp
     scope = [
         variable("WAL_BUCKET_SCOPE_SUFFIX", f"/{ctx.uid}"),

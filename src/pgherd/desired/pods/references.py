@@ -1,7 +1,7 @@
 """Objects of other owners that the database pods cannot start without: Secrets, ConfigMaps and the priority class.
 
-Kubernetes starts no container while one of them, or a key of it, is missing. What the manifest or the configuration
-marks as optional is not among them, nor is what the operator makes itself.
+Kubernetes does not start a container while one of them, or a required key, is missing. Optional references and objects
+that the operator creates are not included.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ Amounts = dict[str, str]
 
 @dataclass(frozen=True, kw_only=True)
 class ResourceDefaults:
-    """What fills a gap: four quantities as text, unset ones empty."""
+    """Default requests and limits as text; empty if unset."""
 
     cpu_request: str | None = None
     memory_request: str | None = None
@@ -49,7 +49,7 @@ class Adjustment:
 
 @dataclass(frozen=True)
 class RequestedResources:
-    """What a manifest asks for, by Kubernetes resource name, and where that stands in it."""
+    """Requested amounts by Kubernetes resource name, and their path in the manifest."""
 
     requests: Mapping[str, str | None]
     limits: Mapping[str, str | None]
@@ -159,7 +159,9 @@ def _readable(ctx: Context, text: str, path: str) -> str:
     try:
         return canonical(text)
     except ValueError:
-        raise ctx.fault(path, "is no Kubernetes quantity", cure="write it like 500m, 2 or 512Mi", value=text) from None
+        raise ctx.fault(
+            path, "is not a Kubernetes quantity", cure="write it like 500m, 2 or 512Mi", value=text
+        ) from None
 
 
 def _bounds(maximum: str | None) -> TypeGuard[str]:

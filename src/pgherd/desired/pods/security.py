@@ -1,7 +1,7 @@
-"""Who a pod's processes are and what they may do (spec objects 4.2, 4.3; Pod Security Standards, level restricted).
+"""Security contexts of pods and containers (spec objects 4.2, 4.3; Pod Security Standards, level restricted).
 
-Invariant: no pods become restricted unasked. The option counts for clusters that pgherd made. A cluster that was taken
-over keeps what it has until its manifest says otherwise, because its images and volumes may need it.
+Invariant: pods are restricted only on request. The option applies to clusters that pgherd created. A cluster that was
+taken over keeps its settings until its manifest changes them, because its images and volumes may depend on them.
 
 Restricted pods ignore the options that contradict it (:func:`overruled` names them). Only a container that has to run
 as root is an error: Kubernetes would not start the pod.
@@ -15,14 +15,15 @@ from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present
 
 TAKEN_OVER = "pgherd.io/taken-over"
-"""Annotation of StatefulSet and master service: another operator made the cluster. Two, for each is replaced alone."""
+"""Marks a cluster created by another operator. Set on the StatefulSet and master Service, since either may be replaced.
+"""
 
 #: The user and group ``postgres`` of the image, who own what is on the volumes (spec instance 1.1).
 USER, GROUP = 101, 103
 
 
 def is_restricted(ctx: Context) -> bool:
-    """Whether the cluster's pods are to pass the restricted Pod Security Standard."""
+    """True if the cluster's pods are to pass the restricted Pod Security Standard."""
     restricted = ctx.postgresql.spec.pod_security_restricted
     if restricted is not None:
         return restricted
@@ -35,7 +36,7 @@ def taken_over_mark(ctx: Context) -> dict[str, str]:
 
 
 def pod_security(ctx: Context) -> Manifest:
-    """Of database and backup pods. Always written, also when it is empty.
+    """Return the security context of database and backup pods. It is written even if empty.
 
     :raises pgherd.errors.ManifestError: the pod is to be restricted and to run as root.
     """
@@ -50,7 +51,7 @@ def pod_security(ctx: Context) -> Manifest:
 
 
 def pooler_security(ctx: Context, user: int, group: int) -> Manifest:
-    """Of pooler pods, which run as the user of their image."""
+    """Return the security context of pooler pods, which run as their image's user."""
     return present({"runAsUser": user, "runAsGroup": group, "fsGroup": filesystem_group(ctx), **_not_root(ctx)})
 
 
@@ -60,7 +61,7 @@ def filesystem_group(ctx: Context) -> int | None:
 
 
 def container_security(ctx: Context, *, database: bool = False) -> Manifest:
-    """Of the database container and the backup job; what else is asked for the ``database`` counts for it alone.
+    """Return the security context of the database or backup container. ``database`` adds the database-only settings.
 
     Only pgherd's own image is known to write nowhere but on volumes.
     """
@@ -85,8 +86,8 @@ def pooler_container_security(ctx: Context) -> Manifest:
 def with_security(ctx: Context, container: Manifest) -> Manifest:
     """A container of the manifest or configuration: restricted, unless it asks for more itself.
 
-    One that asks for more keeps all that it would have without us, so that it does its work where nobody enforces the
-    standard; root is said to the kubelet, who would refuse it for the pod's ``runAsNonRoot``.
+    Such a container keeps its settings, so it still works where the standard is not enforced. Running as root is
+    declared explicitly, because the kubelet would otherwise reject it under the pod's ``runAsNonRoot``.
     """
     if not is_restricted(ctx):
         return container
@@ -102,7 +103,7 @@ def with_security(ctx: Context, container: Manifest) -> Manifest:
 
 
 def overruled(ctx: Context) -> Iterator[str]:
-    """Options that are set and have no effect on this cluster. The default of privilege escalation is nobody's wish."""
+    """Yield the options that are set but have no effect here. The default for privilege escalation is not reported."""
     kubernetes = ctx.config.kubernetes
     if is_restricted(ctx):
         if kubernetes.spilo_privileged:
@@ -112,13 +113,13 @@ def overruled(ctx: Context) -> Iterator[str]:
 
 
 def is_kept_as_it_was(ctx: Context) -> bool:
-    """Whether the option is on and does not count here, because the cluster was taken over and says nothing."""
+    """True if the option is on but ignored: the cluster was taken over and does not set the field."""
     restricted = ctx.postgresql.spec.pod_security_restricted
     return ctx.taken_over and restricted is None and bool(ctx.config.kubernetes.pod_security_restricted)
 
 
 def _not_root(ctx: Context) -> Manifest:
-    """For all containers of a pod, so that those which say nothing pass, too."""
+    """Return pod-level settings, so that containers without a security context also comply."""
     return {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}} if is_restricted(ctx) else {}
 
 

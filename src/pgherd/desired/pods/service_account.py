@@ -1,4 +1,4 @@
-"""What all clusters of a namespace share: service account and role binding of the pods (spec objects 11).
+"""The pods' service account and role binding, shared by all clusters in a namespace (spec objects 11).
 
 Both are created when they are missing and never deleted: they belong to no cluster. Of an existing account only the
 IRSA annotation is ours.
@@ -20,7 +20,7 @@ IRSA_ANNOTATION = "eks.amazonaws.com/role-arn"
 def desired_service_account(ctx: Context) -> Manifest:
     """Return the account to create when there is none.
 
-    :raises pgherd.errors.ManifestError: the configured definition is no ServiceAccount.
+    :raises pgherd.errors.ManifestError: the configured definition is not a ServiceAccount.
     """
     option = "pod_service_account_definition"
     account = _definition(ctx.config.kubernetes.pod_service_account_definition, option, "ServiceAccount")
@@ -35,7 +35,7 @@ def desired_service_account(ctx: Context) -> Manifest:
 def desired_role_binding(ctx: Context) -> Manifest:
     """Return the binding to create when there is none.
 
-    :raises pgherd.errors.ManifestError: the configured definition is no RoleBinding.
+    :raises pgherd.errors.ManifestError: the configured definition is not a RoleBinding.
     """
     option = "pod_service_account_role_binding_definition"
     name = account_name(ctx)
@@ -61,7 +61,7 @@ def account_name(ctx: Context) -> str:
 
 
 def irsa_annotation(ctx: Context) -> dict[str, str]:
-    """The annotation that an existing account shall carry; it is removed when this is empty."""
+    """The annotation that an existing account should carry; it is removed when this is empty."""
     role = ctx.config.aws_or_gcp.irsa_role_arn
     return {IRSA_ANNOTATION: role} if role else {}
 
@@ -75,6 +75,8 @@ def _definition(text: str | None, option: str, kind: str) -> Manifest:
     except yaml.YAMLError:
         parsed = None
     if not isinstance(parsed, dict) or parsed.get("kind") != kind:
-        fault = Fault(f"configuration.kubernetes.{option}", f"is no {kind} in YAML or JSON", "write the whole object")
+        fault = Fault(
+            f"configuration.kubernetes.{option}", f"is not a {kind} in YAML or JSON", "write the whole object"
+        )
         raise ManifestError("operator configuration", [fault])
     return parsed

@@ -30,7 +30,7 @@ from pgherd.errors import Fault
 
 @dataclass(frozen=True)
 class Sidecars:
-    """Containers in order, and a fault for each one that is left out because an earlier container has its name."""
+    """Containers in order, and an error for each one that is left out because an earlier container has its name."""
 
     containers: tuple[Manifest, ...]
     dropped: tuple[Fault, ...]

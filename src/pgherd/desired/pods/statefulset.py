@@ -29,7 +29,7 @@ _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
 def desired_statefulset(ctx: Context) -> Manifest:
     """Return the StatefulSet.
 
-    :raises pgherd.errors.ManifestError: a field cannot be used; the message names it and the cure.
+    :raises pgherd.errors.ManifestError: a field cannot be used; the message names it and the fix.
     """
     _refuse_overwritten_selector(ctx)
     _refuse_disabled_containers(ctx)
@@ -75,7 +75,7 @@ def pod_template(ctx: Context) -> Manifest:
             "volumes": [*volumes.volumes, *user_list_volumes(ctx)],
         }
     )
-    # The namespace is what the reference writes, and removing a field from a template is a change.
+    # The namespace is what the Zalando operator writes, and removing a field from a template is a change.
     labels = {**full_labels(ctx), **sidecar_label(ctx)}
     metadata = {"namespace": ctx.namespace, "labels": labels, "annotations": pod_annotations(ctx)}
     return {"metadata": present(metadata), "spec": {**pod, "securityContext": pod_security(ctx)}}
@@ -112,7 +112,7 @@ _READINESS: Manifest = {
 
 
 def _init_containers(ctx: Context) -> list[Manifest]:
-    """As the manifest has them: they get no variables, mounts or resources from us, and no rights that nobody asked."""
+    """Return the manifest's init containers, without adding variables, mounts, resources or privileges."""
     containers: list[Manifest] = without_nulls(ctx.postgresql.spec.init_containers or [])
     for index, container in enumerate(containers):
         for key in ("name", "image"):
@@ -128,13 +128,13 @@ def _claim_template(ctx: Context) -> Manifest:
 
 
 def claim_spec(ctx: Context) -> Manifest:
-    """Of the claim for one copy of the data. Raises ManifestError for a size that cannot be read."""
+    """Return the spec of a data volume claim. Raises ManifestError for a size that cannot be read."""
     volume = ctx.postgresql.spec.volume
     try:
         size = canonical(volume.size)
     except ValueError:
         raise ctx.fault(
-            "spec.volume.size", "is no Kubernetes quantity", cure="write it like 10Gi", value=volume.size
+            "spec.volume.size", "is not a Kubernetes quantity", cure="write it like 10Gi", value=volume.size
         ) from None
     return present(
         {
@@ -148,9 +148,9 @@ def claim_spec(ctx: Context) -> Manifest:
 
 
 def _claim_retention(ctx: Context) -> Manifest:
-    """What Kubernetes does with the claims; our own deletion of claims is another matter (spec objects 12).
+    """Return Kubernetes' claim retention policy, which is separate from the operator's own deletion (spec objects 12).
 
-    A cluster without members keeps its data: ``whenScaled`` would take the last copy along.
+    A cluster scaled to zero retains its claims, because ``whenScaled`` would delete the last copy of the data.
     """
     policy = ctx.config.kubernetes.persistent_volume_claim_retention_policy or {}
     return {

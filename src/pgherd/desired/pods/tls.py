@@ -33,7 +33,7 @@ class Certificates:
 
 
 def certificates(ctx: Context) -> Certificates | None:
-    """Return where the certificates are; ``None`` without ``spec.tls.secretName`` or one that pgherd makes."""
+    """Return where the certificates are; ``None`` without ``spec.tls.secretName`` or one that pgherd issues."""
     tls = server_tls(ctx.postgresql, ctx.config)
     if tls is None or not tls.secret_name:
         return None

@@ -1,8 +1,8 @@
 """Volumes of a database pod and where each container mounts them (spec objects 4.6).
 
 The data volume is a claim; the rest follows in a fixed order, and mounts in each container follow the same order. A
-volume that cannot be mounted is left out altogether, and :attr:`PodVolumes.skipped` says why (the reference leaves a
-mount without a volume in one of these cases, spec objects Q16).
+volume that cannot be mounted is left out altogether, and :attr:`PodVolumes.skipped` says why (the Zalando operator
+leaves a mount without a volume in one of these cases, spec objects Q16).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Placement:
 
 @dataclass(frozen=True)
 class PodVolumes:
-    """``spec.volumes`` of the pod, the placements, and a fault for each one that is left out."""
+    """``spec.volumes`` of the pod, the placements, and an error for each one that is left out."""
 
     placements: tuple[Placement, ...]
     skipped: tuple[Fault, ...] = ()
@@ -118,7 +118,7 @@ def _additional_volumes(ctx: Context) -> list[Placement]:
     placements = []
     for index, volume in enumerate(ctx.postgresql.spec.additional_volumes or ()):
         if not volume.volume_source:
-            # Kubernetes would take an emptyDir for it, and data written there would be lost without a word.
+            # Kubernetes would take an emptyDir for it, and data written there would be lost silently.
             raise ctx.fault(
                 f"spec.additionalVolumes[{index}].volumeSource",
                 "names no kind of volume",
@@ -151,7 +151,7 @@ def _certificate_volumes(ctx: Context) -> list[Placement]:
 def _writable_folders(ctx: Context, placements: Sequence[Placement]) -> Iterator[Placement]:
     """Where the image writes beside the data; the root file system of a restricted pod is read-only.
 
-    What is at ``/run`` holds passwords, so it stays in memory. A folder that the manifest mounts itself is left to it.
+    ``/run`` holds passwords, so it is kept in memory. Directories that the manifest already mounts are skipped.
     """
     if not is_restricted(ctx):
         return

@@ -1,1 +1,1 @@
-"""Connection poolers: which there are, and what they run."""
+"""Desired state of connection poolers."""

@@ -1,7 +1,6 @@
-"""PgBouncer's container, the same in pods of its own and beside PostgreSQL (spec objects 9.3).
+"""The PgBouncer container, in its own pod or as a sidecar (spec objects 9.3).
 
-Beside PostgreSQL it reaches the database through the service, too. So clients that stay with a member which has lost
-the leadership are led to the present primary.
+A sidecar also connects through the Service, so its clients reach the current primary after a switchover.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from pgherd.desired.server_certificate import makes_certificate
 from pgherd.facts.poolers import SIDECAR
 
 USER, GROUP = 100, 101
-"""Those of the image."""
+"""User and group IDs of the image."""
 
 _MAX_CLIENTS = "10000"
 _DEFAULT_CONNECTIONS = 60
@@ -41,7 +40,7 @@ class Place:
 
 OWN_POD = Place(SIDECAR, 5432)
 _AT_ONCE = {"periodSeconds": 1}
-"""A database pod serves nobody before its PgBouncer listens."""
+"""Probed every second, because a database pod is not ready until its PgBouncer listens."""
 _OWN_USER = {"runAsUser": USER, "runAsGroup": GROUP}
 
 
@@ -111,10 +110,11 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
 
 
 def _beside_postgresql(ctx: Context, place: Place) -> Environment:
-    """A change of these replaces database pods. So infrastructure roles are left out, which only see statistics; a new
-    login of the pooler's role is not, because PgBouncer reads it when it starts.
+    """Return the sidecar's variables. Changing them recreates the database pods.
 
-    It does not wait for the database, whose service leads nobody to a pod before all of its containers are ready.
+    Infrastructure roles, which only read statistics, are therefore omitted. The pooler's login is included, because
+    PgBouncer reads it at startup. The sidecar does not wait for the database, because the Service selects a pod only
+    when all its containers are ready.
     """
     credential = ctx.credentials.get(pooler_user(ctx))
     rotated = credential.rotated if credential is not None else ""
@@ -125,7 +125,7 @@ def _beside_postgresql(ctx: Context, place: Place) -> Environment:
 def _connections(ctx: Context) -> int:
     """Connections to the database that one pod may hold: all pods of a pooler share the number that is asked for.
 
-    Beside PostgreSQL that is the manifest's number of pods, too: with the number of members, scaling would replace all.
+    Sidecars also divide by the pooler's instance count. Using the member count would recreate all pods on scaling.
     """
     section = ctx.postgresql.spec.connection_pooler
     connections = section.max_db_connections if section is not None else None

@@ -3,7 +3,7 @@
 Where PgBouncer runs beside PostgreSQL there is no Deployment (:mod:`pgherd.desired.poolers.sidecars`).
 
 Invariant: every change of the pod template replaces the pooler pods, and each replaced pod cuts its clients off. So the
-template holds nothing that may change without need: lists are sorted, nothing here is drawn or counted.
+template holds nothing that may change without need: lists are sorted, nothing here is random or counted.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from pgherd.desired.poolers.sidecars import PLACES, sidecar_label
 from pgherd.facts.secret import Secret
 
 MIN_READY_SECONDS = 10
-"""Time in which clients of a replaced pod connect to the others, before the next pod goes."""
+"""Time in which clients of a replaced pod connect to the others, before the next pod is replaced."""
 
 
 def desired_pooler(ctx: Context, role: ServiceRole) -> tuple[Manifest, ...]:

@@ -23,19 +23,19 @@ def poolers(ctx: Context) -> tuple[ServiceRole, ...]:
 
 
 def runs_beside_postgresql(ctx: Context) -> bool:
-    """Whether the manifest wants PgBouncer in the database pods instead of in pods of its own."""
+    """True if the manifest runs PgBouncer as a sidecar of the database pods."""
     section = ctx.postgresql.spec.connection_pooler
     return section is not None and section.sidecar is True
 
 
 def sidecar_poolers(ctx: Context) -> tuple[ServiceRole, ...]:
-    """Those whose PgBouncer every database pod has: wanted there, or not left by their clients yet."""
+    """Return the poolers that need a sidecar: those configured as one, and those whose clients still use it."""
     beside = runs_beside_postgresql(ctx)
     return tuple(role for role in poolers(ctx) if beside or pooler_name(ctx, role) in ctx.sidecar_services)
 
 
 def pooler_instances(ctx: Context) -> int:
-    """Number of pods of each pooler, at least one: so many share the connections to the database."""
+    """Number of pods of each pooler, at least one. They share the connections to the database."""
     section = ctx.postgresql.spec.connection_pooler
     own = section.number_of_instances if section is not None else None
     configured = ctx.config.connection_pooler.connection_pooler_number_of_instances
@@ -45,8 +45,8 @@ def pooler_instances(ctx: Context) -> int:
 def pooler_user(ctx: Context) -> str:
     """Return the database role of both poolers.
 
-    A name that belongs to the system is not taken; the configured one then counts everywhere, for the role and for the
-    reference to its Secret (the reference mixes both, spec api Q18).
+    A reserved name is replaced by the configured one, both for the role and for its Secret. The Zalando operator mixes
+    the two (spec api Q18).
     """
     section = ctx.postgresql.spec.connection_pooler
     user = section.user if section is not None else None
@@ -61,7 +61,7 @@ def pooler_user_refused(ctx: Context) -> str | None:
 
 
 def unknown_users(ctx: Context) -> str:
-    """Why the list of its users cannot be written as a whole: a shorter one would lock those out that it lacks."""
+    """Return the reason why the user list is incomplete. Writing it would lock out the missing users."""
     user = pooler_user(ctx)
     if user in ctx.unusable_secrets:
         return f"the password of its role {user} is not known"

@@ -1,10 +1,7 @@
-"""PgBouncer beside PostgreSQL, in every database pod: ``spec.connectionPooler.sidecar``.
-
-Invariant: the service leads clients there only while all members have it. When the manifest changes its mind, the
-container therefore comes before the service moves, and leaves after it has moved (:mod:`pgherd.plan.children.poolers`).
-
-Clients reach the PgBouncer of any member, and each leads to the present primary. So nobody's session depends on who
-leads, and a member that dies ends only those that go through it.
+"""With ``spec.connectionPooler.sidecar``, the Service selects the sidecars only while all members have one. The
+container is added before the Service switches to it, and removed after the Service switches away
+(:mod:`pgherd.plan.children.poolers`). Clients may connect through any member, and a failed member drops only the
+sessions that go through it.
 """
 
 from __future__ import annotations
@@ -33,11 +30,11 @@ def pooler_sidecars(ctx: Context) -> list[Manifest]:
 
 
 def user_list_volumes(ctx: Context) -> list[Manifest]:
-    """What the containers mount beside the certificates of the database."""
+    """Return the volumes with the sidecars' user lists."""
     names = [pooler_auth_secret(ctx, role) for role in sidecar_poolers(ctx)]
     return [{"name": name, "secret": {"secretName": name}} for name in names]
 
 
 def sidecar_label(ctx: Context) -> Labels:
-    """On database pods that have PgBouncer: what its services select beside the labels of the cluster."""
+    """Return the label by which pooler Services select database pods with a sidecar."""
     return {"pgherd.io/pooler": "sidecar"} if sidecar_poolers(ctx) else {}

@@ -59,7 +59,7 @@ def _event_stream(ctx: Context, application: str, streams: list[Stream]) -> Mani
 
 
 def _suffix(uid: str, application: str) -> str:
-    """Five characters. The reference draws them; derived ones make a creation that was cut short repeatable."""
+    """Return a five-character suffix. It is derived, not random, so an interrupted creation can be retried."""
     digest = blake2b(f"{uid}/{application}".encode(), digest_size=5).digest()
     return "".join(_DIGITS[byte % len(_DIGITS)] for byte in digest)
 

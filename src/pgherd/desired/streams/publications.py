@@ -1,7 +1,5 @@
-"""Publications of change data capture: what the slot of a stream decodes (spec lifecycle 4.12).
-
-A publication bears the name of its slot. Streams of one database and application share both, so their tables are
-merged. What deletes and truncates do is not published: the outbox pattern has inserts, and updates by hand.
+"""A publication has the name of its slot (spec lifecycle 4.12). Streams of one database and application share both, so
+their tables are merged. Deletes and truncates are not published, because an outbox only has inserts and manual updates.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ WantedPublications = Mapping[str, Tables]
 
 
 def wanted_publications(ctx: Context) -> Mapping[str, WantedPublications] | None:
-    """By database; None without the CRD of streams, or where there are no streams and no object or slot is left."""
+    """Return publications by database. None if the CRD is missing, or if no streams, objects or slots remain."""
     streams = ctx.postgresql.spec.streams or ()
     if not ctx.event_streams_installed or not (streams or ctx.stream_names or ctx.stream_slots_left):
         return None

@@ -1,4 +1,4 @@
-"""Replication slots of change data capture (spec objects 13): one per database and application."""
+"""Replication slots and publications for change data capture (spec objects 13): one per database and application."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def slot_name(database: str, application: str) -> str:
 
 
 def stream_slots(ctx: Context) -> dict[str, dict[str, str]]:
-    """Return the slots that Patroni shall keep, by name."""
+    """Return the slots that Patroni should keep, by name."""
     return {
         slot_name(stream.database, stream.application_id): {
             "database": stream.database,
