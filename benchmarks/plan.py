@@ -26,8 +26,8 @@ from typing import Any
 
 import msgspec
 
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context

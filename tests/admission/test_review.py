@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from pgherd.admission.review import NAMESPACE_CONTROLLER, Policy, Verdict, answer, judge
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.reading import parse_operator_configuration
 
 TODAY = "2026-03-02"
 BAD_ROLE = {"users": {"app": ["login", "nologin"]}}

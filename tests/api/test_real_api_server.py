@@ -17,8 +17,8 @@ from api.mutations import LEAVES, WRONG, mutations, valid_specs
 from kubeservers import Answer, KubeServer, eventually
 from pgherd.api import parse_operator_configuration, parse_postgresql, schema_faults
 from pgherd.api.configuration.compat import plain, to_crd
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.reading import default_configuration
 from pgherd.api.crd import crds
 from pgherd.errors import Fault, ManifestError
 

@@ -12,9 +12,9 @@ from typer.testing import CliRunner
 
 from chart.conftest import CHART, Helm
 from pgherd.api.configuration.configmap import base_type, parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.cli.application import app
 from pgherd.zalando.chart.conversion import CHART_SETS, convert
 from pgherd.zalando.chart.values import DEFAULTS, SECTIONS

@@ -20,8 +20,8 @@ from chart.conftest import CHART, Helm
 from chart.servers import Audited, audited, operator
 from kubeservers import eventually
 from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.api.crd import operator_configuration_crd, postgresql_crd
 from rights import Right, granted
 

@@ -17,9 +17,9 @@ from chart.conftest import CHART, Helm
 from desired.schemas import schema_errors
 from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.reading import parse_operator_configuration
 from pgherd.api.crd import crds
 from pgherd.kube.election import lease_name
 from rights import granted

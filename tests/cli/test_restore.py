@@ -15,7 +15,7 @@ from pgherd.client.recovery.restore import at_moment, require, with_archived_ver
 from pgherd.client.recovery.temporary_clone import Effort, effort, look_at
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
-from pgherd.facts.looks import UNTIL
+from pgherd.facts.temporary_clone import UNTIL
 
 MOMENT = datetime(2026, 12, 17, 13, 57, 40, tzinfo=UTC)
 SOURCE = {

@@ -16,9 +16,9 @@ import yaml
 
 from cli.servers import ROOT, Server, pgherd
 from pgherd.api.configuration import startup
+from pgherd.api.configuration.crd_form import default_configuration, overridden
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.api.configuration.options import all_options
-from pgherd.api.configuration.reading import default_configuration, overridden
 from pgherd.api.configuration.startup import FLAGS, VARIABLES, DefinitionWait, log_form, overrides
 from pgherd.cli import config as config_
 from pgherd.cli.output import Format

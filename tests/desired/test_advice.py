@@ -16,7 +16,7 @@ from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Credential
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 
 CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": False})

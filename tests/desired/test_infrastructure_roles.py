@@ -8,7 +8,7 @@ from desired.contexts import configuration, context, manifest
 from pgherd.desired.databases.infrastructure_roles import RoleSource, infrastructure_roles, role_definitions
 from pgherd.desired.databases.roles import wanted_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 
 

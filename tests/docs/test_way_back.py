@@ -7,7 +7,7 @@ import re
 import yaml
 
 from api.scripts import ROOT
-from pgherd.desired.databases.former_secrets import REPLACED_BY
+from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.facts.fingerprint import APPLIED
 from pgherd.facts.instances import TEMPLATE_DIGEST

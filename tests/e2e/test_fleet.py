@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from clusters import Cluster
-from pgherd.facts.turns import TURN
+from pgherd.facts.rollout_slots import TURN
 from platforms import Platform, eventually, platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-fleet")]

@@ -16,7 +16,7 @@ from pgherd.client.recovery.lost_database import longer
 from pgherd.client.recovery.transfer import copy, server
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
-from pgherd.facts.looks import UNTIL
+from pgherd.facts.temporary_clone import UNTIL
 from pgherd.kube.client import connect
 from platforms import Platform, broken_invariants, eventually, platform
 

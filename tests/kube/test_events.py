@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from kube.conftest import Server, new_namespace, until
-from pgherd.facts.surroundings import Event, ObjectReference
+from pgherd.facts.shared_objects import Event, ObjectReference
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import BURST, NORMAL, WARNING, Recorder
 from pgherd.kube.fence import Fence

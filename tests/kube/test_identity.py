@@ -9,8 +9,8 @@ import pytest
 from kube.conftest import new_namespace
 from pgherd.act.objects import adopt, create_secret, delete, patch_object
 from pgherd.errors import Conflict, Invalid
-from pgherd.facts.belonging import CLUSTER
 from pgherd.facts.secret import Secret
+from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS
 from pgherd.plan.steps import Adopt, CreateSecret, Delete, PatchObject

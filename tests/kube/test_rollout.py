@@ -15,7 +15,7 @@ from pgherd.controllers.rollout import Rollout
 from pgherd.errors import Overloaded
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.turns import TURN
+from pgherd.facts.rollout_slots import TURN
 from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue

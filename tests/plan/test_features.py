@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.desired.streams.publications import PUBLISHED
+from pgherd.desired.streams.replication import PUBLISHED
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents, PublicationFacts
 from pgherd.facts.unknown import Unknown

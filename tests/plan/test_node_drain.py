@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from pgherd.facts import decoding
-from pgherd.facts.leaving import leaving, lost
-from pgherd.facts.surroundings import Node
+from pgherd.facts.draining_nodes import leaving, lost
+from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status

@@ -11,7 +11,7 @@ from desired.contexts import configuration, manifest
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.context import Context
 from pgherd.facts import fingerprint
-from pgherd.facts.belonging import CLUSTER
+from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, STATEFUL_SETS
 from pgherd.observe.former_secrets import claimed_elsewhere, clone_secret, former_names

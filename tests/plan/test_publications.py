@@ -7,8 +7,7 @@ from typing import Any
 
 from demo_context import context
 from pgherd.desired.context import Context
-from pgherd.desired.streams.publications import wanted_publications
-from pgherd.desired.streams.slots import stream_slots
+from pgherd.desired.streams.replication import stream_slots, wanted_publications
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents, PublicationFacts
 from pgherd.facts.observed import NOT_ASKED

@@ -11,7 +11,7 @@ import pytest
 from pgherd.desired.databases.removal import Left, left
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
 from pgherd.facts.declared import Declared
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.teams import Teams
 from pgherd.plan.comparison.declared import DECLARED as RECORD

@@ -12,8 +12,7 @@ from demo_context import PASSWORD, context
 from pgherd.desired.context import Credential
 from pgherd.desired.databases.roles import WantedRole, WantedRoles, normalised_flags, wanted_roles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
-from pgherd.facts.role_settings import setting_values
+from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts, setting_values
 from pgherd.facts.secret import Secret
 from pgherd.facts.verifiers import MD5, SCRAM, Verifier
 from pgherd.plan.databases.roles import role_changes

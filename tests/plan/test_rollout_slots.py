@@ -12,7 +12,7 @@ import pytest
 from pgherd.facts import decoding
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.turns import TURN, turns
+from pgherd.facts.rollout_slots import TURN, turns
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status

@@ -13,12 +13,12 @@ from controllers.told import events_of
 from desired.contexts import configuration
 from golden.files import PASSWORD
 from pgherd.api.conditions import ClusterStatus
-from pgherd.desired.databases.former_secrets import REPLACED_BY
+from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.replicas import replica_count
 from pgherd.facts import fingerprint
-from pgherd.facts.belonging import CLUSTER
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.observed import Observed
+from pgherd.facts.secret_owner import CLUSTER
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster

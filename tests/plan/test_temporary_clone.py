@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from desired.contexts import configuration, manifest
-from pgherd.facts.looks import MADE_FOR, UNTIL
+from pgherd.facts.temporary_clone import MADE_FOR, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
 from pgherd.planning.passes import plan_tear_down

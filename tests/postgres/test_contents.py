@@ -12,7 +12,7 @@ from pgherd.act.outcome import Failure
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.databases.contents import WantedContents
 from pgherd.desired.databases.pooler_lookup import WantedLookup
-from pgherd.desired.streams.publications import WantedPublications
+from pgherd.desired.streams.replication import WantedPublications
 from pgherd.errors import DatabaseError
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.contents import Contents

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.desired.patroni.restart_parameters import RESTART_PARAMETERS
+from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from postgresql_server import binaries, unprivileged
 
 

@@ -11,7 +11,7 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 from aiohttp.web_request import BaseRequest
 
-from pgherd.api.configuration.reading import default_configuration
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.duration import parse_duration
 from pgherd.controllers.postgresql import CLUSTER
 from pgherd.facts.key import Key

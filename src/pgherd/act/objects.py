@@ -9,9 +9,9 @@ from typing import Any
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
-from pgherd.facts.belonging import CLUSTER, claimed_by
 from pgherd.facts.fingerprint import stamped
 from pgherd.facts.instances import TEMPLATE_DIGEST
+from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.services import Service
 from pgherd.facts.view import View
 from pgherd.facts.workloads import PodDisruptionBudget, StatefulSet

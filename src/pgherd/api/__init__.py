@@ -10,8 +10,8 @@
 """
 
 from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
-from pgherd.api.configuration.reading import default_configuration, overridden, parse_operator_configuration
 from pgherd.api.manifest.postgres_team import PostgresTeam, parse_postgres_team
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql, schema_faults
 from pgherd.api.types import KUBERNETES_VERSIONS, POSTGRES_VERSIONS

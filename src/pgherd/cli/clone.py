@@ -28,7 +28,7 @@ from pgherd.client.views.members import look as look_at_members
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.looks import UNTIL
+from pgherd.facts.temporary_clone import UNTIL
 from pgherd.kube.resources import POSTGRESQLS
 
 

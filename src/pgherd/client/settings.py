@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.configmap import keys, parse_configmap
+from pgherd.api.configuration.crd_form import KIND, default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.reading import KIND, default_configuration, overridden, parse_operator_configuration
 from pgherd.client.manifests.files import ObjectInFile, objects
 from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 

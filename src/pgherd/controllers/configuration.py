@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.reading import default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.startup import overrides
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.config_and_storage import ConfigMap
-from pgherd.facts.surroundings import CustomObject
+from pgherd.facts.shared_objects import CustomObject
 from pgherd.facts.view import View, fields
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref

@@ -28,7 +28,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
 from pgherd.errors import Fenced, Forbidden, ManifestError, NotFound, PgherdError
-from pgherd.facts.surroundings import CustomObject, ObjectReference
+from pgherd.facts.shared_objects import CustomObject, ObjectReference
 from pgherd.facts.view import View, fields
 from pgherd.kube.caches import STEADY
 from pgherd.kube.client import Kube, Selection

@@ -25,7 +25,7 @@ from pgherd.api.configuration.startup import DefinitionWait
 from pgherd.api.release import RELEASE, released
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts import fingerprint
-from pgherd.facts.surroundings import CustomResourceDefinition
+from pgherd.facts.shared_objects import CustomResourceDefinition
 from pgherd.kube.adoption import adopt
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS

@@ -16,7 +16,7 @@ from pgherd.controllers.events import EventMessage, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.surroundings import ObjectReference
+from pgherd.facts.shared_objects import ObjectReference
 from pgherd.kube.client import Kube
 from pgherd.kube.events import Recorder
 from pgherd.kube.resources import POSTGRESQLS

@@ -1,4 +1,4 @@
-"""Gives clusters their turn to take over what no manifest asked for (:mod:`pgherd.facts.turns`).
+"""Gives clusters their turn to take over what no manifest asked for (:mod:`pgherd.facts.rollout_slots`).
 
 Invariant: the annotation is written before the first step of a turn. What is kept here bridges the moment until that
 is answered, and remembers who waits, so that the next one is woken; a new leader looks at all clusters anyway.
@@ -16,7 +16,7 @@ from pgherd.api.windows import OPEN_UNTIL, read_opening
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.turns import TURN, Turns, turns
+from pgherd.facts.rollout_slots import TURN, Turns, turns
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue

@@ -17,7 +17,7 @@ from pgherd.api.operation import Phase
 from pgherd.controllers.report import is_passing
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.looks import end_of
+from pgherd.facts.temporary_clone import end_of
 from pgherd.kube.queue import Queue
 from pgherd.planning.passes import PlannedPass
 

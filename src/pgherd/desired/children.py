@@ -18,7 +18,7 @@ from pgherd.desired.network.network_policy import desired_network_policy
 from pgherd.desired.network.services import desired_service
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.poolers.deployment import desired_pooler, desired_pooler_auth_secret
-from pgherd.desired.poolers.needs import poolers, sidecar_poolers
+from pgherd.desired.poolers.settings import poolers, sidecar_poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
 
 

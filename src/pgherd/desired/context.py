@@ -15,7 +15,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.teams import Teams
 from pgherd.facts.unknown import Unknown
@@ -75,7 +75,7 @@ class Context:
     ``taken_over``
         another operator created the cluster; see :mod:`pgherd.desired.pods.security`.
     ``is_look``
-        the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.looks`).
+        the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.temporary_clone`).
     ``operator_namespace``
         where the operator's pods are; empty while it runs in none.
     ``sidecar_services``

@@ -21,7 +21,7 @@ from pgherd.desired.names import (
     secret_name,
     service_name,
 )
-from pgherd.desired.poolers.needs import pooler_user
+from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.streams.event_streams import stream_object_names
 
 

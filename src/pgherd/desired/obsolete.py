@@ -21,7 +21,7 @@ from pgherd.desired.names import (
     proof_job_name,
     secret_name,
 )
-from pgherd.desired.poolers.needs import pooler_user, poolers, runs_beside_postgresql
+from pgherd.desired.poolers.settings import pooler_user, poolers, runs_beside_postgresql
 
 
 @dataclass(frozen=True)

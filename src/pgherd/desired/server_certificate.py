@@ -15,7 +15,7 @@ from pgherd.desired.labels import full_labels
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, authority_secret, certificate_secret, pooler_name, service_name
 from pgherd.desired.owners import child_metadata
-from pgherd.desired.poolers.needs import poolers
+from pgherd.desired.poolers.settings import poolers
 from pgherd.facts.certificates import AUTHORITIES
 
 

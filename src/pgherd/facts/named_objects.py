@@ -1,4 +1,6 @@
-"""Contents of the objects that the operator configuration refers to. They have other owners and none of our labels.
+"""Roles that the operator's configuration defines forevery cluster (spec api 4.3).
+
+Contents of the objects that the operator configuration refers to. They have other owners and none of our labels.
 
 ``None`` means that the object is missing or not configured, and ``Unknown`` that it may not be read. Only the keys of
 an environment Secret are kept, because pods get the values by reference.
@@ -11,8 +13,19 @@ from dataclasses import dataclass, field
 
 from pgherd.errors import Fault
 from pgherd.facts.certificates import ServerIdentity
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
+
+
+@dataclass(frozen=True, kw_only=True)
+class InfrastructureRole:
+    """One role with its password. ``flags`` are as written, in any letter case; ``admin`` may grant the role."""
+
+    password: Secret = field(repr=False)
+    flags: tuple[str, ...] = ()
+    member_of: tuple[str, ...] = ()
+    admin: str = ""
+    settings: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)

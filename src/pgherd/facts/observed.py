@@ -18,7 +18,6 @@ from pgherd.facts.config_and_storage import PersistentVolumeClaim, SecretObject
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.logins import PendingLogin
-from pgherd.facts.looks import is_look
 from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.operations import PostgresOperation
@@ -27,6 +26,7 @@ from pgherd.facts.poolers import GATE, GATE_BESIDE_PATRONI, LABEL, SIDECAR, Runn
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.teams import Teams
+from pgherd.facts.temporary_clone import is_look
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import Deployment, StatefulSet
@@ -47,8 +47,8 @@ class Observed:
     ``named``: objects that the configuration refers to.
     ``unread``: what could not be read, and why: a kind as a whole, or ``Kind NAMESPACE/name``.
     ``surroundings``: kind → names of the objects that all clusters of the namespace share (service accounts, bindings).
-    ``leaving``: draining node → reason (:mod:`pgherd.facts.leaving`).
-    ``others_first``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.turns`); empty
+    ``leaving``: draining node → reason (:mod:`pgherd.facts.draining_nodes`).
+    ``others_first``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
     when this one need not wait.
     ``staying``: true if some node is reachable and not draining.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
@@ -191,7 +191,7 @@ class Observed:
 
     @property
     def is_look(self) -> bool:
-        """True if the cluster is a temporary clone (:mod:`pgherd.facts.looks`)."""
+        """True if the cluster is a temporary clone (:mod:`pgherd.facts.temporary_clone`)."""
         return not self.unread.get("PersistentVolumeClaim") and is_look(self.resource, self.claims.values())
 
     @property

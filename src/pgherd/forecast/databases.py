@@ -14,7 +14,7 @@ from pgherd.desired.databases.contents import WantedContents, wanted_contents
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.desired.databases.teams import LEFT
-from pgherd.desired.streams.publications import PUBLISHED
+from pgherd.desired.streams.replication import PUBLISHED
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts, Membership, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from pgherd.desired.patroni.restart_parameters import RESTART_PARAMETERS
+from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.facts.archive import TAG
 from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance

@@ -10,9 +10,9 @@ from typing import Any
 import msgspec
 
 from pgherd.api.configuration.compat import displayed
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.configuration.reading import default_configuration
 from pgherd.facts.differences import compare
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.view import fields

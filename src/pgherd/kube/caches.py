@@ -16,7 +16,7 @@ from typing import Any, NoReturn, TypeVar, cast
 
 from pgherd.facts.key import Key
 from pgherd.facts.logins import SIGNER, LoginRequest
-from pgherd.facts.surroundings import Node
+from pgherd.facts.shared_objects import Node
 from pgherd.facts.teams import PostgresTeam
 from pgherd.facts.view import View
 from pgherd.kube.client import Kube, Selection

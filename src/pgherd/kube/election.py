@@ -34,7 +34,7 @@ from datetime import UTC, datetime
 from typing import Any, NoReturn
 
 from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, NotFound, PgherdError
-from pgherd.facts.surroundings import Lease
+from pgherd.facts.shared_objects import Lease
 from pgherd.kube.client import Kube
 from pgherd.kube.fence import Fence
 from pgherd.kube.lock import ADDRESS, KINDS, Lock

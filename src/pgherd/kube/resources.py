@@ -19,7 +19,7 @@ from pgherd.facts import (
     pods,
     postgresql,
     services,
-    surroundings,
+    shared_objects,
     teams,
     workloads,
 )
@@ -93,7 +93,7 @@ ACID = "acid.zalan.do"
 
 POSTGRESQLS = Resource(ACID, "v1", "postgresqls", "postgresql", postgresql.PostgresqlResource)
 OPERATOR_CONFIGURATIONS = Resource(
-    ACID, "v1", "operatorconfigurations", "OperatorConfiguration", surroundings.CustomObject
+    ACID, "v1", "operatorconfigurations", "OperatorConfiguration", shared_objects.CustomObject
 )
 POSTGRES_TEAMS = Resource(ACID, "v1", "postgresteams", "PostgresTeam", teams.PostgresTeam)
 
@@ -115,21 +115,21 @@ DISRUPTION_BUDGETS = Resource(
 )
 NETWORK_POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", services.NetworkPolicy)
 
-SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts", "ServiceAccount", surroundings.ServiceAccount)
-ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", surroundings.RoleBinding)
-NAMESPACES = Resource("", "v1", "namespaces", "Namespace", surroundings.Namespace, namespaced=False)
-NODES = Resource("", "v1", "nodes", "Node", surroundings.Node, namespaced=False)
+SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts", "ServiceAccount", shared_objects.ServiceAccount)
+ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", shared_objects.RoleBinding)
+NAMESPACES = Resource("", "v1", "namespaces", "Namespace", shared_objects.Namespace, namespaced=False)
+NODES = Resource("", "v1", "nodes", "Node", shared_objects.Node, namespaced=False)
 PRIORITY_CLASSES = Resource(
-    "scheduling.k8s.io", "v1", "priorityclasses", "PriorityClass", surroundings.PriorityClass, namespaced=False
+    "scheduling.k8s.io", "v1", "priorityclasses", "PriorityClass", shared_objects.PriorityClass, namespaced=False
 )
-LEASES = Resource("coordination.k8s.io", "v1", "leases", "Lease", surroundings.Lease)
-EVENTS = Resource("", "v1", "events", "Event", surroundings.Event)
+LEASES = Resource("coordination.k8s.io", "v1", "leases", "Lease", shared_objects.Lease)
+EVENTS = Resource("", "v1", "events", "Event", shared_objects.Event)
 CUSTOM_RESOURCE_DEFINITIONS = Resource(
     "apiextensions.k8s.io",
     "v1",
     "customresourcedefinitions",
     "CustomResourceDefinition",
-    surroundings.CustomResourceDefinition,
+    shared_objects.CustomResourceDefinition,
     namespaced=False,
 )
 

@@ -13,11 +13,11 @@ from typing import Any
 import msgspec
 
 from pgherd.facts.config_and_storage import HISTORY, ConfigMap
-from pgherd.facts.leaving import lost
+from pgherd.facts.draining_nodes import lost
 from pgherd.facts.pods import Pod
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.services import Endpoints
-from pgherd.facts.surroundings import Node
+from pgherd.facts.shared_objects import Node
 from pgherd.facts.view import View
 
 # Patroni's heartbeat on <c>-leader, or on the Endpoints <c>; its `leader` annotation is not among these.

@@ -7,11 +7,11 @@ from typing import Any
 
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
-from pgherd.desired.databases.former_secrets import by_role
+from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import secret_name
-from pgherd.facts.belonging import claimed_by
 from pgherd.facts.key import Key
+from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.caches import Caches

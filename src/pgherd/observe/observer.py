@@ -20,9 +20,9 @@ from pgherd.desired.known_names import known_names
 from pgherd.desired.pods.references import pod_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.errors import Forbidden, ManifestError
+from pgherd.facts.draining_nodes import leaving, lost
 from pgherd.facts.fingerprint import Learned
 from pgherd.facts.key import Key
-from pgherd.facts.leaving import leaving, lost
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod

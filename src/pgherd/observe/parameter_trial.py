@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.desired.patroni.present_parameters import present_parameters
+from pgherd.desired.patroni.current_parameters import present_parameters
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed

@@ -14,7 +14,7 @@ from dataclasses import replace
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
-from pgherd.desired.databases.former_secrets import by_role
+from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.standby_section import SECTION

@@ -14,7 +14,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
 from pgherd.desired.names import backup_job_names
-from pgherd.desired.streams.slots import PREFIX
+from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
 from pgherd.facts.event_streams import FabricEventStream
 from pgherd.facts.observed import Observed

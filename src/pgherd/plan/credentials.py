@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.context import Credential, NextLogin
-from pgherd.desired.databases.former_secrets import by_role
+from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME, ROTATED
 from pgherd.desired.databases.secrets import RoleSecret
 from pgherd.errors import Fault
-from pgherd.facts.belonging import CLUSTER, claimed_by
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
+from pgherd.facts.secret_owner import CLUSTER, claimed_by
 
 PreviousSecrets = Mapping[str, Sequence[SecretObject]]
 """Role → its Secrets under previous names or in a previous namespace, the newest first."""

@@ -21,7 +21,7 @@ from pgherd.desired.network.endpoints import desired_adopted, desired_master_end
 from pgherd.desired.network.services import desired_service
 from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.desired.poolers.deployment import desired_pooler
-from pgherd.desired.poolers.needs import pooler_user, poolers
+from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from pgherd.facts.observed import Observed

@@ -21,7 +21,7 @@ from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.patroni.unusable_parameters import unusable_parameters
 from pgherd.desired.pods.tls import certificates
-from pgherd.desired.poolers.needs import pooler_user
+from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.unhandled import unhandled_fields
 from pgherd.errors import Fault, ManifestError, Misnamed

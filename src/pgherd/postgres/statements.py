@@ -12,9 +12,8 @@ from psycopg import sql
 
 from pgherd.desired.databases import pooler_lookup
 from pgherd.desired.databases.teams import LEFT
-from pgherd.desired.streams.publications import PUBLISHED
-from pgherd.facts.catalogs import ROLE_FLAGS
-from pgherd.facts.role_settings import setting_values
+from pgherd.desired.streams.replication import PUBLISHED
+from pgherd.facts.catalogs import ROLE_FLAGS, setting_values
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.sql_steps import GiveLogin
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from pgherd.api.configuration.options import all_options
 from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
-from pgherd.desired.patroni.restart_parameters import RESTART_PARAMETERS
+from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.fields.costs import Cost
 from pgherd.fields.explanation import Explanation, explain
 from pgherd.fields.paths import SENSITIVE

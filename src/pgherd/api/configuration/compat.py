@@ -15,10 +15,10 @@ from pydantic import BaseModel, SecretStr
 
 from pgherd.api.configuration.checks import unworkable_options
 from pgherd.api.configuration.configmap import ROLE_KEYS, decode_map, keys, parse_configmap
+from pgherd.api.configuration.crd_form import KIND, default_configuration, is_empty, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import Option, all_options, value_of
-from pgherd.api.configuration.reading import KIND, default_configuration, is_empty, parse_operator_configuration
 from pgherd.api.duration import format_duration
 from pgherd.api.manifest.embedded import check
 from pgherd.api.reference.support import WITHOUT_EFFECT, gap_of_option

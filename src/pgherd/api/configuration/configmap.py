@@ -20,9 +20,9 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from pydantic import SecretStr, ValidationError
 
+from pgherd.api.configuration.crd_form import RawConfiguration, consistency_faults, default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import Option, all_options
-from pgherd.api.configuration.reading import RawConfiguration, consistency_faults, default_configuration
 from pgherd.api.faults import faults_of
 from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import shown

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.options import all_options
-from pgherd.api.configuration.reading import default_configuration
 from pgherd.api.configuration.startup import FLAGS, VARIABLES
 from pgherd.api.crd import crds
 from pgherd.api.manifest.inherited import MEANINGS, OPTIONS

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.api.configuration.compat import displayed
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import all_options
-from pgherd.api.configuration.reading import default_configuration
 from pgherd.api.crd import crds
 from pgherd.api.manifest.inherited import MEANINGS, OPTIONS
 from pgherd.fields.paths import shown

@@ -10,7 +10,7 @@ from pgherd.client.manifests.field_owners import ANNOTATION, Owners, Path, dotte
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
 from pgherd.facts.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
-from pgherd.facts.turns import TURN
+from pgherd.facts.rollout_slots import TURN
 from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import NO_VERSION, Kube

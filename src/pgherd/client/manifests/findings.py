@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 from pgherd.api.configuration.checks import unworkable_options
 from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices, unhandled_options
 from pgherd.api.configuration.configmap import keys
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.reading import default_configuration
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgres_team import parse_postgres_team
 from pgherd.api.manifest.postgresql import parse_postgresql

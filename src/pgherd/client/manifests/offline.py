@@ -16,7 +16,7 @@ from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.service_account import desired_shared
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 
 STAND_IN = Secret("not drawn yet")

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
-from pgherd.facts.looks import UNTIL, end_of
+from pgherd.facts.temporary_clone import UNTIL, end_of
 
 
 def moment_of(resource: Object) -> datetime:

@@ -1,7 +1,7 @@
 """A look into the past as a manifest, and what it takes: for the command line and the console alike.
 
 It is an ordinary cluster of one member with ``spec.clone``. An annotation says when it goes
-(:mod:`pgherd.facts.looks`), its sessions only read unless they say otherwise, and nothing of it is archived.
+(:mod:`pgherd.facts.temporary_clone`), its sessions only read unless they say otherwise, and nothing of it is archived.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.objects import Object, at_path
 from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.restore import at_moment
-from pgherd.facts.looks import UNTIL
+from pgherd.facts.temporary_clone import UNTIL
 
 USUAL = timedelta(hours=2)
 LEFT_BEHIND = frozenset(

@@ -30,7 +30,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.turns import turns
+from pgherd.facts.rollout_slots import turns
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.forecast import Forecast, forecast

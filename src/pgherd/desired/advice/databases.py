@@ -13,7 +13,7 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
-from pgherd.desired.poolers.needs import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
+from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.facts.secret import Secret
 from pgherd.fields.paths import path_of, shown

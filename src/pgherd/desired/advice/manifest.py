@@ -12,7 +12,7 @@ from pgherd.desired.annotations import bad_downscaler_expressions
 from pgherd.desired.context import Context
 from pgherd.desired.names import pooler_name
 from pgherd.desired.pods.bootstrap_environment import clone_without_archive
-from pgherd.desired.poolers.needs import poolers
+from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.version import upgrade_target
 from pgherd.errors import Fault

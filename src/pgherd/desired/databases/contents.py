@@ -9,7 +9,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.grants import compared_grants
 from pgherd.desired.databases.pooler_lookup import WantedLookup, wanted_lookup
 from pgherd.desired.databases.schemas import WantedSchemas, wanted_schemas
-from pgherd.desired.streams.publications import WantedPublications, wanted_publications
+from pgherd.desired.streams.replication import WantedPublications, wanted_publications
 from pgherd.facts.declared import Grant
 
 

@@ -20,7 +20,7 @@ import yaml
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.roles import RoleDefinition
 from pgherd.errors import Fault
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 
 OPTION = "configuration.kubernetes.infrastructure_roles_secrets"

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from pgherd.api.manifest.pooler import SCHEMA_CURE, UNUSABLE_SCHEMA, lookup_schema
 from pgherd.desired.context import Context
-from pgherd.desired.poolers.needs import pooler_user, poolers
+from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.errors import Fault
 
 FUNCTION = "user_lookup"

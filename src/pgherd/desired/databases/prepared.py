@@ -17,7 +17,7 @@ from pgherd.api.manifest.databases import PreparedDatabase as Section
 from pgherd.api.manifest.databases import PreparedSchema as SchemaSection
 from pgherd.api.types import DATABASE_NAME
 from pgherd.desired.context import Context
-from pgherd.desired.poolers.needs import pooler_user, poolers, reserved
+from pgherd.desired.poolers.settings import pooler_user, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.teams import members_of
-from pgherd.desired.poolers.needs import pooler_user, reserved
+from pgherd.desired.poolers.settings import pooler_user, reserved
 
 KEEP, DISABLE, DROP = "keep", "disable", "drop"
 

@@ -18,7 +18,7 @@ from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.desired.databases.teams import TEAM, members_of
 from pgherd.desired.names import secret_name
-from pgherd.desired.poolers.needs import STREAM_ROLE, pooler_user, poolers, reserved
+from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import ROLE_FLAGS
 from pgherd.facts.secret import Secret

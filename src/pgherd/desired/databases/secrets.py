@@ -18,9 +18,9 @@ from pgherd.desired.labels import Labels, full_labels, pooler_selector
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, secret_name
 from pgherd.desired.owners import child_metadata
-from pgherd.desired.poolers.needs import STREAM_ROLE, pooler_user, poolers, reserved
-from pgherd.facts.belonging import CLUSTER
+from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.facts.secret import Secret
+from pgherd.facts.secret_owner import CLUSTER
 
 
 class RoleOrigin(IntEnum):

@@ -17,8 +17,8 @@ from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.sidecars import sidecars
 from pgherd.desired.pods.volumes import pod_volumes
-from pgherd.desired.poolers.needs import sidecar_poolers
-from pgherd.desired.poolers.sidecars import PLACES
+from pgherd.desired.poolers.container import PLACES
+from pgherd.desired.poolers.settings import sidecar_poolers
 
 POSTGRESQL = 5432
 _MONITORING = 8080

@@ -19,7 +19,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters, failsafe_mode
 from pgherd.desired.patroni.standby_section import SECTION, standby_change
-from pgherd.desired.streams.slots import stream_slots
+from pgherd.desired.streams.replication import stream_slots
 from pgherd.facts.members import patroni_major
 
 Configuration = Mapping[str, Any]

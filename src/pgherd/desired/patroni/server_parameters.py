@@ -4,6 +4,11 @@ Patroni drops invalid parameters and only logs this, so ``work_mem: 64M`` would 
 
 The names are those that Patroni knows for PostgreSQL 12 and later, which a test verifies. Extension parameters (with a
 dot), enums and strings are not checked.
+
+Parameters that require a restart: those with the context ``postmaster``.
+
+From ``postgres --describe-config`` of all versions that pgherd runs; a test compares. Parameters of extensions are not
+known here.
 """
 
 from __future__ import annotations
@@ -172,3 +177,21 @@ def _meant(kind: str, value: str) -> str:
         return ""
     letter = match[2].lower().removesuffix("b").removesuffix("i")
     return next((f"{match[1]}{unit}" for unit in _UNITS[SIZE][1:] if unit[0].lower() == letter), "")
+
+
+_NAMES = """
+archive_mode autovacuum_freeze_max_age autovacuum_max_workers autovacuum_multixact_freeze_max_age
+autovacuum_worker_slots bonjour bonjour_name cluster_name commit_timestamp_buffers data_directory data_sync_retry
+dynamic_shared_memory_type event_source external_pid_file hba_file hot_standby huge_page_size huge_pages ident_file
+io_max_combine_limit io_max_concurrency io_method jit_provider listen_addresses logging_collector
+max_active_replication_origins max_connections max_files_per_process max_locks_per_transaction
+max_logical_replication_workers max_notify_queue_pages max_pred_locks_per_transaction max_prepared_transactions
+max_replication_slots max_wal_senders max_worker_processes min_dynamic_shared_memory multixact_member_buffers
+multixact_offset_buffers notify_buffers old_snapshot_threshold port recovery_target recovery_target_action
+recovery_target_inclusive recovery_target_lsn recovery_target_name recovery_target_time recovery_target_timeline
+recovery_target_xid reserved_connections serializable_buffers shared_buffers shared_memory_type shared_preload_libraries
+subtransaction_buffers superuser_reserved_connections track_activity_query_size track_commit_timestamp
+transaction_buffers unix_socket_directories unix_socket_group unix_socket_permissions wal_buffers wal_decode_buffer_size
+wal_level wal_log_hints
+"""
+RESTART_PARAMETERS = frozenset(_NAMES.split())

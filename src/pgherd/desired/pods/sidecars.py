@@ -23,8 +23,8 @@ from pgherd.desired.pods.environment import (
 from pgherd.desired.pods.resources import RequestedResources, container_resources, postgres_defaults, requested_by
 from pgherd.desired.pods.security import with_security
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount
-from pgherd.desired.poolers.needs import sidecar_poolers
-from pgherd.desired.poolers.sidecars import PLACES
+from pgherd.desired.poolers.container import PLACES
+from pgherd.desired.poolers.settings import sidecar_poolers
 from pgherd.errors import Fault
 
 

@@ -19,9 +19,9 @@ from pgherd.desired.pods.resources import postgres_resources
 from pgherd.desired.pods.security import container_security, pod_security, taken_over_mark, with_security
 from pgherd.desired.pods.sidecars import sidecars, unique_mounts
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_volumes
-from pgherd.desired.poolers.sidecars import pooler_sidecars, sidecar_label, user_list_volumes
+from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.looks import MADE_FOR
+from pgherd.facts.temporary_clone import MADE_FOR
 
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
 

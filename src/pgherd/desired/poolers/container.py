@@ -1,6 +1,11 @@
 """The PgBouncer container, in its own pod or as a sidecar (spec objects 9.3).
 
 A sidecar also connects through the Service, so its clients reach the current primary after a switchover.
+
+With ``spec.connectionPooler.sidecar``, the Service selects the sidecars only while all members have one. The
+container is added before the Service switches to it, and removed after the Service switches away
+(:mod:`pgherd.plan.children.poolers`). Clients may connect through any member, and a failed member drops only the
+sessions that go through it.
 """
 
 from __future__ import annotations
@@ -8,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pgherd.desired.context import Context
+from pgherd.desired.labels import Labels
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, pooler_auth_secret, secret_name, service_name
 from pgherd.desired.pods.containers import container_ports
@@ -15,9 +21,9 @@ from pgherd.desired.pods.environment import Environment, secret_variable, variab
 from pgherd.desired.pods.resources import ResourceDefaults, container_resources, requested_by
 from pgherd.desired.pods.security import pooler_container_security
 from pgherd.desired.pods.tls import certificates
-from pgherd.desired.poolers.needs import pooler_instances, pooler_user
+from pgherd.desired.poolers.settings import pooler_instances, pooler_user, sidecar_poolers
 from pgherd.desired.server_certificate import makes_certificate
-from pgherd.facts.poolers import SIDECAR
+from pgherd.facts.poolers import GATE_BESIDE_PATRONI, SIDECAR
 
 USER, GROUP = 100, 101
 """User and group IDs of the image."""
@@ -142,3 +148,29 @@ def _defaults(ctx: Context) -> ResourceDefaults:
         cpu_limit=config.connection_pooler_default_cpu_limit,
         memory_limit=config.connection_pooler_default_memory_limit,
     )
+
+
+PLACES = {
+    ServiceRole.MASTER: Place(SIDECAR, 6432, GATE_BESIDE_PATRONI),
+    ServiceRole.REPLICA: Place(f"{SIDECAR}-repl", 6433, GATE_BESIDE_PATRONI + 1),
+}
+"""PostgreSQL and Patroni have 5432 and 8008 in these pods."""
+
+
+def pooler_sidecars(ctx: Context) -> list[Manifest]:
+    """The containers.
+
+    :raises pgherd.errors.ManifestError: a quantity cannot be read.
+    """
+    return [pooler_container(ctx, role, PLACES[role]) for role in sidecar_poolers(ctx)]
+
+
+def user_list_volumes(ctx: Context) -> list[Manifest]:
+    """Return the volumes with the sidecars' user lists."""
+    names = [pooler_auth_secret(ctx, role) for role in sidecar_poolers(ctx)]
+    return [{"name": name, "secret": {"secretName": name}} for name in names]
+
+
+def sidecar_label(ctx: Context) -> Labels:
+    """Return the label by which pooler Services select database pods with a sidecar."""
+    return {"pgherd.io/pooler": "sidecar"} if sidecar_poolers(ctx) else {}

@@ -1,6 +1,6 @@
 """Connection poolers: the Deployment with PgBouncer, its service, its user list (spec objects 9).
 
-Where PgBouncer runs beside PostgreSQL there is no Deployment (:mod:`pgherd.desired.poolers.sidecars`).
+Where PgBouncer runs beside PostgreSQL there is no Deployment (:mod:`pgherd.desired.poolers.container`).
 
 Invariant: every change of the pod template replaces the pooler pods, and each replaced pod cuts its clients off. So the
 template holds nothing that may change without need: lists are sorted, nothing here is random or counted.
@@ -22,9 +22,8 @@ from pgherd.desired.pods.affinity import pod_affinity, tolerations
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.pods.security import pooler_security
 from pgherd.desired.pods.tls import certificates
-from pgherd.desired.poolers.container import GROUP, OWN_POD, USER, pooler_container
-from pgherd.desired.poolers.needs import pooler_instances, pooler_user, runs_beside_postgresql, sidecar_poolers
-from pgherd.desired.poolers.sidecars import PLACES, sidecar_label
+from pgherd.desired.poolers.container import GROUP, OWN_POD, PLACES, USER, pooler_container, sidecar_label
+from pgherd.desired.poolers.settings import pooler_instances, pooler_user, runs_beside_postgresql, sidecar_poolers
 from pgherd.facts.secret import Secret
 
 MIN_READY_SECONDS = 10

@@ -15,9 +15,8 @@ from pgherd.desired.labels import full_labels
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import secret_name
 from pgherd.desired.owners import child_metadata
-from pgherd.desired.poolers.needs import STREAM_ROLE
-from pgherd.desired.streams.publications import table_of
-from pgherd.desired.streams.slots import slot_name
+from pgherd.desired.poolers.settings import STREAM_ROLE
+from pgherd.desired.streams.replication import slot_name, table_of
 
 _DIGITS = "abcdefghijklmnopqrstuvwxyz0123456789"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.streams.event_streams import desired_event_streams
-from pgherd.desired.streams.slots import slot_name
+from pgherd.desired.streams.replication import slot_name
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.publications import in_order

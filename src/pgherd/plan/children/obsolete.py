@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pgherd.desired.databases.former_secrets import REPLACED_BY
+from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.labels import base_labels
 from pgherd.desired.obsolete import Obsolete, obsolete_children
 from pgherd.desired.streams.event_streams import stream_object_names

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 
 from pgherd.desired.databases.rotation import ROTATED
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
-from pgherd.desired.poolers.needs import poolers, runs_beside_postgresql, unknown_users
+from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.view import fields

@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pgherd.desired.names import ServiceRole, pooler_name
+from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.deployment import desired_pooler
-from pgherd.desired.poolers.needs import poolers, runs_beside_postgresql, unknown_users
-from pgherd.desired.poolers.sidecars import PLACES
+from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.workloads import Deployment
 from pgherd.plan.apply import plan_apply

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.present_parameters import present_parameters
+from pgherd.desired.patroni.current_parameters import present_parameters
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, unusable_parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed

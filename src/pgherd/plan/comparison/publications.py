@@ -6,7 +6,7 @@ A stream's slot and its FabricEventStream are created after the publication, and
 from __future__ import annotations
 
 from pgherd.desired.context import Context
-from pgherd.desired.streams.publications import wanted_publications
+from pgherd.desired.streams.replication import wanted_publications
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.observed import NOT_ASKED

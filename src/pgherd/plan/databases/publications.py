@@ -16,8 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from pgherd.desired.streams.publications import PUBLISHED, WantedPublications, wanted_publications
-from pgherd.desired.streams.slots import PREFIX, stream_slots
+from pgherd.desired.streams.replication import PREFIX, PUBLISHED, WantedPublications, stream_slots, wanted_publications
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.unknown import Unknown

@@ -13,9 +13,8 @@ from collections.abc import Iterator
 
 from pgherd.desired.databases.roles import WantedRole, WantedRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.catalogs import Catalogs, RoleFacts, setting_values
 from pgherd.facts.observed import NOT_ASKED
-from pgherd.facts.role_settings import setting_values
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.databases.former_secrets import REPLACED_BY
+from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.databases.secrets import (
     RoleOrigin,
     RoleSecret,
@@ -20,7 +20,7 @@ from pgherd.desired.databases.secrets import (
     encoded_secret,
 )
 from pgherd.desired.poolers.deployment import desired_pooler_auth_secret
-from pgherd.desired.poolers.needs import sidecar_poolers, unknown_users
+from pgherd.desired.poolers.settings import sidecar_poolers, unknown_users
 from pgherd.facts.fingerprint import same_data
 from pgherd.facts.view import View
 from pgherd.plan.apply import MISSING, plan_apply

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.looks import UNTIL
+from pgherd.facts.temporary_clone import UNTIL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.steps import PatchObject, Step

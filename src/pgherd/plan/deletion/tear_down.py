@@ -35,9 +35,9 @@ from pgherd.desired.names import (
     primary_budget_name,
     proof_job_name,
 )
-from pgherd.facts.belonging import CLUSTER, claimed_by
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
+from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.view import View
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait

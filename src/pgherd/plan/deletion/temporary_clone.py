@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.looks import UNTIL, end_of
+from pgherd.facts.temporary_clone import UNTIL, end_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked

@@ -21,7 +21,7 @@ from pydantic import SecretStr
 from pgherd.api.configuration.compat import plain
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.facts.infrastructure_roles import InfrastructureRole
+from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.redaction import HIDDEN, redacted
 from pgherd.facts.secret import Secret
 from pgherd.zalando.http_api.times import go_duration

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pgherd.facts.surroundings import Node
+from pgherd.facts.shared_objects import Node
 
 CONTROL_PLANE_LABEL = ("master", "true")
 

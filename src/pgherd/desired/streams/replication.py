@@ -1,4 +1,6 @@
-"""A publication has the name of its slot (spec lifecycle 4.12). Streams of one database and application share both, so
+"""Replication slots and publications for change data capture (spec objects 13): one per database and application.
+
+A publication has the name of its slot (spec lifecycle 4.12). Streams of one database and application share both, so
 their tables are merged. Deletes and truncates are not published, because an outbox only has inserts and manual updates.
 """
 
@@ -7,7 +9,26 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pgherd.desired.context import Context
-from pgherd.desired.streams.slots import slot_name
+
+PREFIX = "fes_"
+
+
+def slot_name(database: str, application: str) -> str:
+    """Name of the slot and of the publication that belongs to it."""
+    return f"{PREFIX}{database}_{application.replace('-', '_')}"
+
+
+def stream_slots(ctx: Context) -> dict[str, dict[str, str]]:
+    """Return the slots that Patroni should keep, by name."""
+    return {
+        slot_name(stream.database, stream.application_id): {
+            "database": stream.database,
+            "plugin": "pgoutput",
+            "type": "logical",
+        }
+        for stream in ctx.postgresql.spec.streams or ()
+    }
+
 
 PUBLISHED = frozenset({"insert", "update"})
 
