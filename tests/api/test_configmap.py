@@ -161,8 +161,8 @@ def test_spaces_count_in_maps_and_not_in_the_definition_of_a_role() -> None:
         "when_scaled": "retain",
     }
     assert [str(notice) for notice in notices(config, data)] == [
-        "kubernetes.persistent_volume_claim_retention_policy: has a space beside the colon of when_deleted, which "
-        "counts; write when_deleted:delete"
+        "kubernetes.persistent_volume_claim_retention_policy: has a significant space at the colon of when_deleted; "
+        "write when_deleted:delete"
     ]
 
 

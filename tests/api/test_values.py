@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pgherd.api import KUBERNETES_VERSIONS, POSTGRES_VERSIONS, quantity
-from pgherd.api.types import ENDED_VERSIONS, P_MEMORY_ACCEPTED, compiled, namespaced
+from pgherd.api.types import END_OF_LIFE_VERSIONS, P_MEMORY_ACCEPTED, compiled, namespaced
 from pgherd.api.windows import Window, is_open, next_opening, parse_window
 
 
@@ -148,5 +148,5 @@ def test_namespaced_names(text: str, parts: tuple[str, str]) -> None:
 
 
 def test_versions() -> None:
-    assert set(ENDED_VERSIONS) < set(POSTGRES_VERSIONS)
+    assert set(END_OF_LIFE_VERSIONS) < set(POSTGRES_VERSIONS)
     assert (KUBERNETES_VERSIONS[0], KUBERNETES_VERSIONS[-1], len(KUBERNETES_VERSIONS)) == ("1.27", "1.37", 11)

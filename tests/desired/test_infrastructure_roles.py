@@ -6,7 +6,7 @@ from typing import Any
 
 from desired.contexts import configuration, context, manifest
 from pgherd.desired.databases.infrastructure_roles import RoleSource, infrastructure_roles, role_definitions
-from pgherd.desired.databases.roles import wanted_roles
+from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
@@ -104,7 +104,7 @@ def test_they_become_roles_with_a_secret() -> None:
         "Bad-": InfrastructureRole(password=Secret("z")),
     }
     ctx = context(manifest(users={"app": ["superuser"]}), infrastructure_roles=roles)
-    wanted = wanted_roles(ctx)
+    wanted = desired_roles(ctx)
     robot = wanted.roles["robot"]
     assert (robot.origin, robot.flags, robot.member_of, robot.settings) == (
         RoleOrigin.INFRASTRUCTURE,

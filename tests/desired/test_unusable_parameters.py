@@ -110,5 +110,5 @@ def test_a_replaced_statefulset_changes_no_pod_and_no_held_value(parameters: dic
         around = {"spec": spec(usable | parameters), "was": spec(was), "without": replaced}
         cluster = make_cluster(members, **around)
         assert isinstance(cluster.observed.manifest, Postgresql)
-        require_usable(cluster.observed.manifest, cluster.config, created=cluster.observed.is_made)
+        require_usable(cluster.observed.manifest, cluster.config, created=cluster.observed.is_created)
         assert lines(plan(members, **around)) == ["create StatefulSet/acid-demo (it does not exist)"]

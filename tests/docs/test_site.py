@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from api.scripts import script
-from pgherd.api.conditions import LASTS_UNTIL_SOMEBODY_ACTS
+from pgherd.api.conditions import NEEDS_ACTION
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -34,7 +34,7 @@ def test_every_page_is_in_the_navigation() -> None:
 def test_troubleshooting_lists_every_runbook_and_every_reason_that_needs_action() -> None:
     runbooks = {f"runbooks/{page.name}" for page in (DOCS / "runbooks").glob("*.md")}
     assert [page for page in runbooks if page not in HELP] == []
-    assert [reason for reason in LASTS_UNTIL_SOMEBODY_ACTS if f"`{reason}`" not in HELP] == []
+    assert [reason for reason in NEEDS_ACTION if f"`{reason}`" not in HELP] == []
 
 
 def test_the_site_starts_with_the_readme() -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from clusters import Cluster
-from pgherd.facts.rollout_slots import TURN
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT
 from platforms import Platform, eventually, platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-fleet")]
@@ -45,7 +45,7 @@ def test_a_configuration_goes_through_the_fleet(place: Platform) -> None:
 
     place.settings(docker_image="nobody.invalid/has-it:1")
     eventually(lambda: any(cluster.condition("Degraded").get("status") == "True" for cluster in clusters), "one fails")
-    [first] = [cluster for cluster in clusters if TURN in cluster.resource["metadata"].get("annotations", {})]
+    [first] = [cluster for cluster in clusters if ROLLOUT_SLOT in cluster.resource["metadata"].get("annotations", {})]
     [second] = [cluster for cluster in clusters if cluster is not first]
     eventually(lambda: second.condition("Progressing").get("reason") == "OthersFirst", "the other one waits")
     before = second.uids()
@@ -62,7 +62,7 @@ def test_a_configuration_goes_through_the_fleet(place: Platform) -> None:
     for cluster in clusters:
         cluster.wait_settled(members=1)
     assert second.uids() == before, "the mistake never reached it"
-    eventually(lambda: TURN not in first.resource["metadata"].get("annotations", {}), "the turn has ended")
+    eventually(lambda: ROLLOUT_SLOT not in first.resource["metadata"].get("annotations", {}), "the turn has ended")
 
     done = len(steps(place))
     place.settings(enable_shm_volume=False)

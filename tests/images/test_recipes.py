@@ -12,7 +12,7 @@ import pytest
 
 from images.containers import ROOT
 from localkube.node.packages import MAJORS
-from pgherd.api.types import ENDED_VERSIONS, POSTGRES_VERSIONS
+from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS
 
 Recipe = Callable[[str], ModuleType]
 
@@ -50,7 +50,7 @@ def test_an_unknown_source_is_refused(recipe: Recipe) -> None:
 
 
 def test_the_image_has_all_versions_that_are_maintained() -> None:
-    maintained = [version for version in POSTGRES_VERSIONS if version not in ENDED_VERSIONS]
+    maintained = [version for version in POSTGRES_VERSIONS if version not in END_OF_LIFE_VERSIONS]
     recipe = (ROOT / "images/postgres/Containerfile").read_text()
     assert f'ARG MAJORS="{" ".join(maintained)}"' in recipe
     assert list(map(str, MAJORS)) == maintained

@@ -15,7 +15,7 @@ from pgherd.controllers.rollout import Rollout
 from pgherd.errors import Overloaded
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import TURN
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT
 from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue
@@ -49,7 +49,7 @@ async def test_a_turn_that_could_not_be_written_down_is_nobodys(local: Server, l
         local.faults.add("status", verb="patch", name="first", code=500)
         with pytest.raises(Overloaded):
             await rollout.begin(with_new_template(first), ONE_AT_A_TIME)
-        assert not rollout.others_first(second, ONE_AT_A_TIME)
+        assert not rollout.rollout_wait_reason(second, ONE_AT_A_TIME)
 
         local.faults.clear()
         begun = await asyncio.gather(
@@ -58,6 +58,6 @@ async def test_a_turn_that_could_not_be_written_down_is_nobodys(local: Server, l
         assert begun == [True, False], "the second one comes while the first one's turn is being written"
         marked = caches.get(POSTGRESQLS, *first.key)
         assert marked is not None
-        assert TURN in marked.metadata.annotations, "known before its event arrives"
+        assert ROLLOUT_SLOT in marked.metadata.annotations, "known before its event arrives"
         rollout.on_change(changes[-1])
-        assert rollout.others_first(second, ONE_AT_A_TIME)
+        assert rollout.rollout_wait_reason(second, ONE_AT_A_TIME)

@@ -17,8 +17,8 @@ from plan.worlds import LEADER, REPLICA, STANDBY_LEADER, One, effects, lines, ma
 CONCERN = "role of the cluster"
 STANDBY = {"standby": {"standby_host": "acid-source"}}
 FOLLOWS = {SECTION: {"host": "acid-source", "create_replica_methods": ["basebackup_fast_xlog"]}}
-PRIMARY = SourceServer(takes_writes=True, same_data=True, ahead=0)
-FOLLOWER = SourceServer(takes_writes=False, same_data=True, ahead=0)
+PRIMARY = SourceServer(accepts_writes=True, same_data=True, ahead=0)
+FOLLOWER = SourceServer(accepts_writes=False, same_data=True, ahead=0)
 
 
 def planned(members: list[One], source: SourceServer | Unknown, **around: Any) -> list[str]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from demo_context import context
-from pgherd.desired.databases.databases import WantedDatabase, WantedDatabases, wanted_databases
-from pgherd.desired.databases.roles import WantedRole, WantedRoles, wanted_roles
+from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases, desired_databases
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
 from pgherd.facts.secret import Secret
@@ -14,9 +14,9 @@ from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
 from pgherd.plan.plan import Blocked
 
-OWNER = WantedRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), password=Secret("x"))
-ROLES = WantedRoles(roles={"zalando": OWNER})
-FOO = WantedDatabases((WantedDatabase("foo", "zalando", "spec.databases.foo"),))
+OWNER = DesiredRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), password=Secret("x"))
+ROLES = DesiredRoles(roles={"zalando": OWNER})
+FOO = DesiredDatabases((DesiredDatabase("foo", "zalando", "spec.databases.foo"),))
 
 
 def catalogs(*databases: DatabaseFacts, roles: tuple[str, ...] = ()) -> Catalogs:
@@ -29,7 +29,7 @@ def catalogs(*databases: DatabaseFacts, roles: tuple[str, ...] = ()) -> Catalogs
 
 def test_databases_of_the_manifest() -> None:
     ctx = context({"databases": {"foo": "zalando", "Bar_1": "postgres"}})
-    found = wanted_databases(ctx, wanted_roles(ctx))
+    found = desired_databases(ctx, desired_roles(ctx))
     assert found.faults == ()
     assert [(database.name, database.owner) for database in found.databases] == [
         ("foo", "zalando"),
@@ -40,14 +40,14 @@ def test_databases_of_the_manifest() -> None:
 @pytest.mark.parametrize("name", ["1a", "a-b", "", "a b", 'a"; DROP', "x" * 64, "ä"])
 def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
     ctx = context({"databases": {name: "zalando", "foo": "zalando"}})
-    found = wanted_databases(ctx, wanted_roles(ctx))
+    found = desired_databases(ctx, desired_roles(ctx))
     assert [database.name for database in found.databases] == ["foo"]
     assert [fault.path for fault in found.faults] == [f"spec.databases.{name}"]
 
 
 def test_an_unknown_owner_leaves_its_database_out() -> None:
     ctx = context({"databases": {"foo": "ghost"}})
-    found = wanted_databases(ctx, wanted_roles(ctx))
+    found = desired_databases(ctx, desired_roles(ctx))
     assert found.databases == ()
     assert "add ghost to spec.users" in str(found.faults[0])
 
@@ -72,8 +72,8 @@ def test_nothing_to_do() -> None:
 
 
 def test_owner_that_cannot_be_created_yet() -> None:
-    waiting = WantedRoles(
-        roles={"zalando": WantedRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}))}
+    waiting = DesiredRoles(
+        roles={"zalando": DesiredRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}))}
     )
     assert list(database_changes(FOO, waiting, catalogs())) == [
         Blocked("spec.databases.foo", "its owner zalando does not exist yet", read_again=True)

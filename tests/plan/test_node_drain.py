@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from pgherd.facts import decoding
-from pgherd.facts.draining_nodes import leaving, lost
+from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
@@ -115,7 +115,7 @@ def test_which_nodes_leave(
 ) -> None:
     """Spec lifecycle 8.5."""
     body = {"metadata": {"name": "a", "labels": labels}, "spec": spec}
-    assert leaving([decoding.decode(Node, msgspec.json.encode(body))], readiness) == why
+    assert draining([decoding.decode(Node, msgspec.json.encode(body))], readiness) == why
 
 
 def test_a_node_that_is_not_heard_is_lost() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from demo_context import context
 from pgherd.desired.databases import pooler_lookup
-from pgherd.desired.databases.pooler_lookup import WantedLookup, wanted_lookup
+from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts
@@ -18,7 +18,7 @@ from pgherd.plan.databases.sql_steps import InstallLookup
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS
 
-WANTED = WantedLookup("pooler", "pooler")
+WANTED = DesiredLookup("pooler", "pooler")
 FUNCTION = FunctionFacts(
     language="sql",
     source=pooler_lookup.SOURCE,
@@ -46,29 +46,29 @@ def install(database: str, problem: str, *, drop_first: bool = False) -> Install
 
 
 def test_no_pooler_needs_no_function() -> None:
-    assert wanted_lookup(context()) is None
-    assert wanted_lookup(context({"enableConnectionPooler": False, "connectionPooler": {}})) is None
+    assert desired_lookup(context()) is None
+    assert desired_lookup(context({"enableConnectionPooler": False, "connectionPooler": {}})) is None
 
 
 @pytest.mark.parametrize(
     "spec", [{"enableConnectionPooler": True}, {"enableReplicaConnectionPooler": True}, {"connectionPooler": {}}]
 )
 def test_either_pooler_needs_it(spec: dict[str, object]) -> None:
-    assert wanted_lookup(context(spec)) == WANTED
+    assert desired_lookup(context(spec)) == WANTED
 
 
 def test_schema_and_user_of_the_manifest_and_of_the_options() -> None:
     asked = {"connectionPooler": {"schema": "Lookup_1", "user": "front"}}
     options = {"connection_pooler": {"connection_pooler_schema": "opt", "connection_pooler_user": "door"}}
-    assert wanted_lookup(context(asked, options)) == WantedLookup("lookup_1", "front")
-    assert wanted_lookup(context({"connectionPooler": {}}, options)) == WantedLookup("opt", "door")
+    assert desired_lookup(context(asked, options)) == DesiredLookup("lookup_1", "front")
+    assert desired_lookup(context({"connectionPooler": {}}, options)) == DesiredLookup("opt", "door")
     # A user of the system may not be claimed, here as everywhere (spec api Q18).
-    assert wanted_lookup(context({"connectionPooler": {"user": "postgres"}})) == WANTED
+    assert desired_lookup(context({"connectionPooler": {"user": "postgres"}})) == WANTED
 
 
 @pytest.mark.parametrize("schema", ["a-b", "1a", 'a"; DROP', "x" * 64, "pg_mine", "ä", "a b"])
 def test_schema_that_the_query_of_pgbouncer_cannot_name(schema: str) -> None:
-    fault = wanted_lookup(context({"connectionPooler": {"schema": schema}}))
+    fault = desired_lookup(context({"connectionPooler": {"schema": schema}}))
     assert isinstance(fault, Fault)
     assert (fault.path, fault.value) == ("spec.connectionPooler.schema", schema)
 

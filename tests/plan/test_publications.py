@@ -7,7 +7,7 @@ from typing import Any
 
 from demo_context import context
 from pgherd.desired.context import Context
-from pgherd.desired.streams.replication import stream_slots, wanted_publications
+from pgherd.desired.streams.replication import desired_publications, stream_slots
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents, PublicationFacts
 from pgherd.facts.observed import NOT_ASKED
@@ -42,17 +42,17 @@ def catalogs(**contents: Contents | Unknown) -> Catalogs:
 
 def test_tables_of_one_application_and_database_are_merged() -> None:
     ctx = streams(stream("foo", "app-1", "orders", "data.items"), stream("foo", "app-1", "bar"), stream("bar", "b"))
-    assert wanted_publications(ctx) == {
+    assert desired_publications(ctx) == {
         "foo": {NAME: ORDERS | {("data", "items"), ("public", "bar")}},
         "bar": {"fes_bar_b": ORDERS},
     }
-    assert {name for found in (wanted_publications(ctx) or {}).values() for name in found} == set(stream_slots(ctx))
+    assert {name for found in (desired_publications(ctx) or {}).values() for name in found} == set(stream_slots(ctx))
 
 
 def test_publications_are_not_read_without_the_crd_or_without_streams() -> None:
-    assert wanted_publications(streams(stream(), installed=False)) is None
-    assert wanted_publications(streams()) is None
-    assert wanted_publications(streams(left=True)) == {}
+    assert desired_publications(streams(stream(), installed=False)) is None
+    assert desired_publications(streams()) is None
+    assert desired_publications(streams(left=True)) == {}
 
 
 def test_missing_one_is_created() -> None:

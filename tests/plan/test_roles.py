@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from demo_context import PASSWORD, context
 from pgherd.desired.context import Credential
-from pgherd.desired.databases.roles import WantedRole, WantedRoles, normalised_flags, wanted_roles
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles, normalised_flags
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts, setting_values
 from pgherd.facts.secret import Secret
@@ -33,8 +33,8 @@ VERIFIER = Verifier(
 ADMIN = RoleFacts("admin", frozenset({"INHERIT", "CREATEDB"}))
 
 
-def one(role: WantedRole, method: str = SCRAM) -> WantedRoles:
-    return WantedRoles(roles={role.name: role}, method=method)
+def one(role: DesiredRole, method: str = SCRAM) -> DesiredRoles:
+    return DesiredRoles(roles={role.name: role}, method=method)
 
 
 def catalogs(*roles: RoleFacts) -> Catalogs:
@@ -45,22 +45,22 @@ def catalogs(*roles: RoleFacts) -> Catalogs:
 
 
 def test_role_map_of_the_minimal_cluster() -> None:
-    found = wanted_roles(context(zalando="zalando", postgres="postgres", standby="standby"))
+    found = desired_roles(context(zalando="zalando", postgres="postgres", standby="standby"))
     assert found.faults == ()
     assert found.method == SCRAM
     assert dict(found.roles) == {
-        "zalando": WantedRole(
+        "zalando": DesiredRole(
             name="zalando",
             origin=RoleOrigin.MANIFEST,
             flags=frozenset({"SUPERUSER", "CREATEDB", "LOGIN"}),
             password=PASSWORD,
             admin="admin",
         ),
-        "foo_user": WantedRole(name="foo_user", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), admin="admin"),
-        "postgres": WantedRole(
+        "foo_user": DesiredRole(name="foo_user", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), admin="admin"),
+        "postgres": DesiredRole(
             name="postgres", origin=RoleOrigin.SYSTEM, flags=frozenset({"SUPERUSER", "LOGIN"}), password=PASSWORD
         ),
-        "standby": WantedRole(
+        "standby": DesiredRole(
             name="standby", origin=RoleOrigin.SYSTEM, flags=frozenset({"REPLICATION", "LOGIN"}), password=PASSWORD
         ),
     }
@@ -71,21 +71,21 @@ def test_role_map_of_the_minimal_cluster() -> None:
 
 @pytest.mark.parametrize("name", ["postgres", "standby", "admin", "cron_admin"])
 def test_names_of_the_system_are_not_for_the_manifest(name: str) -> None:
-    found = wanted_roles(context({"users": {name: ["superuser"]}, "databases": {}}))
+    found = desired_roles(context({"users": {name: ["superuser"]}, "databases": {}}))
     assert set(found.roles) == {"postgres", "standby"}
     assert "SUPERUSER" not in found.roles["standby"].flags
 
 
 @pytest.mark.parametrize("name", ["Foo", "foo-", "-foo", "a..b", ".a", "a b", "a.b-", 'we"ird', "x" * 64, "ä"])
 def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
-    found = wanted_roles(context({"users": {name: [], "good.name-1_2": []}}))
+    found = desired_roles(context({"users": {name: [], "good.name-1_2": []}}))
     assert [fault.path for fault in found.faults] == [f"spec.users.{name}"]
     assert found.faults[0].cure
     assert set(found.roles) == {"good.name-1_2", "postgres", "standby"}
 
 
 def test_contradicting_flags_are_a_fault() -> None:
-    found = wanted_roles(context({"users": {"foo": ["login", "nologin"]}}))
+    found = desired_roles(context({"users": {"foo": ["login", "nologin"]}}))
     assert [str(fault) for fault in found.faults if "LOGIN and NOLOGIN exclude each other" in str(fault)]
     assert "foo" not in found.roles
 
@@ -110,25 +110,25 @@ def test_unknown_flags(given: list[str]) -> None:
 
 
 def test_owners_join_the_additional_owner_roles() -> None:
-    found = wanted_roles(context(config={"users": {"additional_owner_roles": ["cron_admin"]}}))
+    found = desired_roles(context(config={"users": {"additional_owner_roles": ["cron_admin"]}}))
     assert found.roles["zalando"].member_of == ("cron_admin",)
     assert found.roles["foo_user"].member_of == ()
     assert "cron_admin" in found.names
 
 
 def test_no_administrator_when_switched_off() -> None:
-    found = wanted_roles(context(config={"teams_api": {"enable_admin_role_for_users": False}}))
+    found = desired_roles(context(config={"teams_api": {"enable_admin_role_for_users": False}}))
     assert found.roles["foo_user"].admin == ""
 
 
 def test_nologin_roles_have_no_password() -> None:
-    role = wanted_roles(context({"users": {"group": ["nologin"]}}, group="group")).roles["group"]
+    role = desired_roles(context({"users": {"group": ["nologin"]}}, group="group")).roles["group"]
     assert role.password is None
     assert not role.waits_for_password
 
 
 def test_rotated_login_inherits_and_the_base_role_keeps_its_password() -> None:
-    found = wanted_roles(context(foo_user="foo_user261124"))
+    found = desired_roles(context(foo_user="foo_user261124"))
     assert found.roles["foo_user"].password is None
     rotated = found.roles["foo_user261124"]
     assert (rotated.password, rotated.member_of, rotated.like) == (PASSWORD, ("foo_user",), "foo_user")
@@ -139,7 +139,7 @@ def test_pooler_and_stream_roles_only_when_needed() -> None:
         "enableConnectionPooler": True,
         "streams": [{"applicationId": "a", "database": "foo", "tables": {"t": {"eventType": "e"}}}],
     }
-    found = wanted_roles(context(spec))
+    found = desired_roles(context(spec))
     assert found.roles["pooler"].flags == {"LOGIN"}
     assert found.roles["fes_user"].flags == {"LOGIN", "REPLICATION"}
 
@@ -148,7 +148,7 @@ def test_pooler_and_stream_roles_only_when_needed() -> None:
 def test_password_that_postgresql_cannot_store(password: str) -> None:
     ctx = context(foo_user="foo_user")
     ctx = replace(ctx, credentials={"foo_user": Credential(username="foo_user", password=Secret(password))})
-    found = wanted_roles(ctx)
+    found = desired_roles(ctx)
     assert found.roles["foo_user"].waits_for_password
     assert [fault.path for fault in found.faults] == [
         "Secret/foo-user.acid-demo.credentials.postgresql.acid.zalan.do data.password"
@@ -157,13 +157,13 @@ def test_password_that_postgresql_cannot_store(password: str) -> None:
 
 def test_password_method() -> None:
     server = {"version": "17", "parameters": {"password_encryption": "md5"}}
-    assert wanted_roles(context({"postgresql": server})).method == MD5
+    assert desired_roles(context({"postgresql": server})).method == MD5
 
 
 # Changes
 
 
-FOO = WantedRole(name="foo", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), password=PASSWORD)
+FOO = DesiredRole(name="foo", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), password=PASSWORD)
 FOO_THERE = RoleFacts("foo", frozenset({"LOGIN", "INHERIT"}), verifier=VERIFIER, password_fits=True)
 
 
@@ -221,7 +221,7 @@ def test_missing_flags_are_added_and_only_denied_ones_removed() -> None:
 
 
 def test_a_group_role_keeps_the_login_that_a_user_gave() -> None:
-    group = WantedRole(name="foo", origin=RoleOrigin.MANIFEST)
+    group = DesiredRole(name="foo", origin=RoleOrigin.MANIFEST)
     assert list(role_changes(one(group), catalogs(FOO_THERE))) == []
 
 
@@ -279,9 +279,9 @@ def test_membership_in_what_does_not_exist_is_reported() -> None:
 
 
 def test_groups_may_be_created_in_the_same_pass() -> None:
-    group = WantedRole(name="zz_group", origin=RoleOrigin.MANIFEST)
+    group = DesiredRole(name="zz_group", origin=RoleOrigin.MANIFEST)
     member = replace(FOO, member_of=("zz_group",))
-    steps = list(role_changes(WantedRoles(roles={"foo": member, "zz_group": group}), catalogs()))
+    steps = list(role_changes(DesiredRoles(roles={"foo": member, "zz_group": group}), catalogs()))
     assert [type(step) for step in steps] == [CreateRole, CreateRole, GrantMembership]
 
 
@@ -309,7 +309,7 @@ def test_settings(wanted: dict[str, str], stored: dict[str, str], same: bool) ->
 def test_rotated_login_gets_the_settings_of_its_model() -> None:
     model = replace(FOO_THERE, settings={"work_mem": "1GB"})
     rotated = replace(FOO, name="foo261124", member_of=("foo",), like="foo")
-    wanted = WantedRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
+    wanted = DesiredRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
     steps = list(role_changes(wanted, catalogs(model)))
     assert steps[1:] == [
         GrantMembership(reason="it is the rotated login of foo", role="foo261124", group="foo"),

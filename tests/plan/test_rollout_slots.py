@@ -12,7 +12,7 @@ import pytest
 from pgherd.facts import decoding
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import TURN, turns
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT, rollout_slots
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status
@@ -28,14 +28,19 @@ def cluster(
     since = (NOW - degraded_for).isoformat() if degraded_for is not None else NOW.isoformat()
     condition = {"type": "Degraded", "status": str(degraded_for is not None), "lastTransitionTime": since}
     body = {
-        "metadata": {"namespace": "n", "name": name, "generation": 2, "annotations": {TURN: "now"} if turn else {}},
+        "metadata": {
+            "namespace": "n",
+            "name": name,
+            "generation": 2,
+            "annotations": {ROLLOUT_SLOT: "now"} if turn else {},
+        },
         "status": {"PostgresClusterStatus": "Running", "observedGeneration": 2, "conditions": [condition], **status},
     }
     return decoding.decode(PostgresqlResource, msgspec.json.encode(body))
 
 
 def test_as_many_clusters_have_their_turn_as_the_option_says() -> None:
-    known = turns([cluster("acid-a"), cluster("acid-b"), cluster("acid-c", turn=False)], NOW)
+    known = rollout_slots([cluster("acid-a"), cluster("acid-b"), cluster("acid-c", turn=False)], NOW)
     assert known.before(Key("n", "acid-d"), 2) == FIRST
     assert known.before(Key("n", "acid-d"), 3) == ""
     assert known.before(Key("n", "acid-d"), 0) == "", "no limit"
@@ -44,12 +49,12 @@ def test_as_many_clusters_have_their_turn_as_the_option_says() -> None:
 
 def test_one_that_does_not_get_well_stops_the_others_and_is_named() -> None:
     resources = [cluster("acid-a", degraded_for=timedelta(minutes=6)), cluster("acid-b", turn=False)]
-    known = turns(resources, NOW)
+    known = rollout_slots(resources, NOW)
     why = known.before(Key("n", "acid-d"), 3)
     assert why.startswith("n/acid-a: unhealthy since the operator change; rollout stopped. To fix: repair")
-    assert why.endswith(f"kubectl annotate postgresql -n n acid-a {TURN}-")
+    assert why.endswith(f"kubectl annotate postgresql -n n acid-a {ROLLOUT_SLOT}-")
     assert known.before(Key("n", "acid-a"), 3) == "", "a corrected configuration reaches it first"
-    patient = turns([cluster("acid-a", degraded_for=timedelta(minutes=4))], NOW)
+    patient = rollout_slots([cluster("acid-a", degraded_for=timedelta(minutes=4))], NOW)
     assert patient.before(Key("n", "acid-d"), 3) == ""
 
 
@@ -81,7 +86,7 @@ def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
     members, around = CHANGES[change]
     made = make_cluster(members, **around)
     assert needs_rollout_slot(plan_cluster(made))
-    waiting = replace(made, observed=replace(made.observed, others_first=FIRST))
+    waiting = replace(made, observed=replace(made.observed, rollout_wait_reason=FIRST))
     plan = plan_cluster(waiting)
     assert effects(plan) == []
     assert {blocked.because for blocked in plan.blocked} == {FIRST}
@@ -99,7 +104,7 @@ def test_a_statefulset_that_has_to_be_replaced_waits_with_its_template() -> None
     options = {"pod_management_policy": "parallel", "docker_image": "missing-image:1"}
     made = make_cluster([LEADER, REPLICA], options=options, had={})
     assert effects(plan_cluster(made)) == ["delete StatefulSet/acid-demo, its pods keep running"]
-    waiting = replace(made, observed=replace(made.observed, others_first=FIRST))
+    waiting = replace(made, observed=replace(made.observed, rollout_wait_reason=FIRST))
     assert effects(plan_cluster(waiting)) == []
 
 

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from demo_context import context
-from pgherd.desired.databases.databases import WantedDatabase, wanted_databases
+from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
 from pgherd.desired.databases.prepared import prepared_databases
-from pgherd.desired.databases.roles import WantedRole, wanted_roles
-from pgherd.desired.databases.schemas import wanted_schemas
+from pgherd.desired.databases.roles import DesiredRole, desired_roles
+from pgherd.desired.databases.schemas import desired_schemas
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts
 from pgherd.facts.contents import Contents
@@ -23,8 +23,8 @@ from pgherd.plan.plan import Blocked
 LOGIN = frozenset({"LOGIN"})
 
 
-def roles(prepared: dict[str, Any], **config: dict[str, Any]) -> dict[str, WantedRole]:
-    found = wanted_roles(context({"preparedDatabases": prepared}, config)).roles
+def roles(prepared: dict[str, Any], **config: dict[str, Any]) -> dict[str, DesiredRole]:
+    found = desired_roles(context({"preparedDatabases": prepared}, config)).roles
     return {name: role for name, role in found.items() if role.origin is RoleOrigin.PREPARED}
 
 
@@ -45,11 +45,11 @@ def test_roles_of_a_database_and_of_its_schema() -> None:
 
 def test_an_empty_section_means_one_database_named_like_the_cluster() -> None:
     ctx = context({"preparedDatabases": {}})
-    assert wanted_databases(ctx, wanted_roles(ctx)).databases[1:] == (
-        WantedDatabase("acid_demo", "acid_demo_owner", "spec.preparedDatabases.acid_demo"),
+    assert desired_databases(ctx, desired_roles(ctx)).databases[1:] == (
+        DesiredDatabase("acid_demo", "acid_demo_owner", "spec.preparedDatabases.acid_demo"),
     )
-    assert set(wanted_schemas(ctx)) == {"acid_demo"}
-    assert wanted_schemas(context({"preparedDatabases": None})) == {}
+    assert set(desired_schemas(ctx)) == {"acid_demo"}
+    assert desired_schemas(context({"preparedDatabases": None})) == {}
 
 
 def test_order_of_keys_does_not_count() -> None:
@@ -57,7 +57,9 @@ def test_order_of_keys_does_not_count() -> None:
     forth, back = ({"d": {"schemas": dict(order)}} for order in (schemas.items(), reversed(schemas.items())))
     assert roles(forth) == roles(back)
     assert roles(forth)["d_reader"].settings == {"search_path": '"$user", "a", "b", "c"'}
-    assert wanted_schemas(context({"preparedDatabases": forth})) == wanted_schemas(context({"preparedDatabases": back}))
+    assert desired_schemas(context({"preparedDatabases": forth})) == desired_schemas(
+        context({"preparedDatabases": back})
+    )
 
 
 def test_owners_get_the_additional_owner_roles() -> None:
@@ -71,7 +73,7 @@ def test_owners_get_the_additional_owner_roles() -> None:
 
 def test_a_database_of_both_lists_belongs_to_the_owner_that_is_written() -> None:
     ctx = context({"databases": {"d": "zalando"}, "preparedDatabases": {"d": {}}})
-    assert [database.owner for database in wanted_databases(ctx, wanted_roles(ctx)).databases] == ["zalando"]
+    assert [database.owner for database in desired_databases(ctx, desired_roles(ctx)).databases] == ["zalando"]
 
 
 @pytest.mark.parametrize(
@@ -107,13 +109,13 @@ def changes(existing: Schemas | Unknown | None, prepared: dict[str, Any] | None 
     contents = (
         {} if existing is None else {"d": existing if isinstance(existing, Unknown) else Contents(schemas=existing)}
     )
-    available = frozenset(wanted_roles(ctx).roles) - {without}
-    items = schema_changes(wanted_schemas(ctx), Catalogs(180000, databases=databases, contents=contents), available)
+    available = frozenset(desired_roles(ctx).roles) - {without}
+    items = schema_changes(desired_schemas(ctx), Catalogs(180000, databases=databases, contents=contents), available)
     return [str(item) if isinstance(item, Blocked) else f"{item.describe()} ({item.reason})" for item in items]
 
 
 def complete() -> Schemas:
-    wanted = wanted_schemas(context({"preparedDatabases": MINIMAL}))["d"]
+    wanted = desired_schemas(context({"preparedDatabases": MINIMAL}))["d"]
     return Schemas(
         schemas={schema.name: SchemaFacts(schema.owner, schema.granted) for schema in wanted.schemas},
         defaults=wanted.defaults,
@@ -161,7 +163,7 @@ def test_a_lost_default_privilege_is_given_again() -> None:
 
 def test_what_a_rotated_owner_makes_is_shared_too() -> None:
     ctx = context({"preparedDatabases": {"d": {"defaultUsers": True}}}, d_owner_user="d_owner_user251217")
-    creators = wanted_schemas(ctx)["d"].creators
+    creators = desired_schemas(ctx)["d"].creators
     assert creators == ("d_data_owner", "d_owner", "d_owner_user", "d_owner_user251217")
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from desired.contexts import configuration, manifest
-from pgherd.facts.temporary_clone import MADE_FOR, UNTIL
+from pgherd.facts.temporary_clone import CREATED_FOR, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
 from pgherd.planning.passes import plan_tear_down
@@ -21,7 +21,7 @@ CONFIRMED = {"delete_annotation_date_key": "delete-date", "delete_annotation_nam
 
 
 def claim(*, made_for: str = "", ordinal: int = 0) -> dict[str, Any]:
-    annotations = {MADE_FOR: made_for} if made_for else {}
+    annotations = {CREATED_FOR: made_for} if made_for else {}
     name = f"pgdata-{KEY.name}-{ordinal}"
     metadata = {"name": name, "labels": {"cluster-name": KEY.name}, "annotations": annotations}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}
@@ -65,7 +65,7 @@ def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
     def mark(made: Plan) -> str | None:
         (statefulset,) = [s for s in made.steps if isinstance(s, Apply) and s.manifest["kind"] == "StatefulSet"]
         (template,) = statefulset.manifest["spec"]["volumeClaimTemplates"]
-        found: str | None = template["metadata"].get("annotations", {}).get(MADE_FOR)
+        found: str | None = template["metadata"].get("annotations", {}).get(CREATED_FOR)
         return found
 
     wish = {"annotations": {UNTIL: AHEAD}}

@@ -13,9 +13,9 @@ from demo_context import context
 from pgherd.act.outcome import Failure
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.context import Context
-from pgherd.desired.databases.contents import wanted_contents
+from pgherd.desired.databases.contents import desired_contents
 from pgherd.desired.databases.removal import left
-from pgherd.desired.databases.roles import wanted_roles
+from pgherd.desired.databases.roles import desired_roles
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
@@ -62,8 +62,8 @@ class Cluster:
         raise AssertionError(f"no end in sight: {done}")
 
     async def _look(self, ctx: Context) -> Catalogs:
-        wanted = wanted_contents(ctx)
-        catalogs = await read_catalogs(self.conn, wanted_roles(ctx).names | wanted.grantees, left(ctx).roles)
+        wanted = desired_contents(ctx)
+        catalogs = await read_catalogs(self.conn, desired_roles(ctx).names | wanted.grantees, left(ctx).roles)
         contents = {}
         for name, database in catalogs.databases.items():
             if database.is_entered and wanted.asks_for(name):

@@ -22,7 +22,7 @@ import pytest
 
 from golden.files import PASSWORD
 from pgherd.act.sql import run_sql_steps
-from pgherd.desired.databases.grants import wanted_grants
+from pgherd.desired.databases.grants import desired_grants
 from pgherd.errors import PgherdError
 from pgherd.facts.declared import Declared
 from pgherd.observe.databases import Databases
@@ -295,7 +295,7 @@ async def _succeeded(server: Server, attack: Attack) -> bool:
 async def ours(server: Server, names: Names, options: Mapping[str, Any]) -> None:
     """Passes of the planner over the same wishes; what is refused is passed over."""
     cluster = make_cluster([LEADER], spec=_spec(names), options=options)
-    declared = Declared(roles=frozenset({"leaver"}), grants=wanted_grants(cluster.context).grants)
+    declared = Declared(roles=frozenset({"leaver"}), grants=desired_grants(cluster.context).grants)
     context = replace(cluster.context, declared=declared)
     done: list[SqlStep] = []
     for _ in range(PASSES):

@@ -10,9 +10,9 @@ from psycopg import sql
 
 from pgherd.act.outcome import Failure
 from pgherd.act.sql import run_sql_steps
-from pgherd.desired.databases.contents import WantedContents
-from pgherd.desired.databases.pooler_lookup import WantedLookup
-from pgherd.desired.streams.replication import WantedPublications
+from pgherd.desired.databases.contents import DesiredContents
+from pgherd.desired.databases.pooler_lookup import DesiredLookup
+from pgherd.desired.streams.replication import DesiredPublications
 from pgherd.errors import DatabaseError
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.contents import Contents
@@ -25,7 +25,7 @@ from pgherd.postgres.contents import read_contents
 from postgresql_server import Server
 
 DATABASE = "inside"
-WANTED = WantedLookup("pooler", "front door")
+WANTED = DesiredLookup("pooler", "front door")
 
 
 @pytest.fixture
@@ -41,13 +41,13 @@ async def inside(server: Server, conn: Connection) -> AsyncIterator[Connection]:
     await conn.execute(f'DROP ROLE "{WANTED.role}"')
 
 
-async def seen(conn: Connection, lookup: WantedLookup | None = WANTED) -> Catalogs:
-    contents = await read_contents(conn, WantedContents(lookup, {}), DATABASE)
+async def seen(conn: Connection, lookup: DesiredLookup | None = WANTED) -> Catalogs:
+    contents = await read_contents(conn, DesiredContents(lookup, {}), DATABASE)
     roles = {WANTED.role: RoleFacts(WANTED.role, frozenset())}
     return Catalogs(server_version=0, roles=roles, contents={DATABASE: contents})
 
 
-async def settle(conn: Connection, lookup: WantedLookup = WANTED) -> list[InstallLookup]:
+async def settle(conn: Connection, lookup: DesiredLookup = WANTED) -> list[InstallLookup]:
     """Plan, run, and plan again: nothing is left to do, and running again changes nothing."""
     steps = [step for step in lookup_changes(lookup, await seen(conn, lookup)) if isinstance(step, InstallLookup)]
     for _ in range(2):
@@ -173,7 +173,7 @@ async def test_databases_that_are_entered(conn: Connection, inside: Connection) 
             await conn.execute(sql.SQL("DROP DATABASE {}").format(sql.Identifier(name)))
 
 
-async def publish(conn: Connection, wanted: Mapping[str, WantedPublications]) -> list[ContentStep]:
+async def publish(conn: Connection, wanted: Mapping[str, DesiredPublications]) -> list[ContentStep]:
     steps = [s for s in publication_changes(wanted, await seen(conn, None)) if isinstance(s, ContentStep)]
     for _ in range(2):
         assert await run_sql_steps(conn, steps) == ()
@@ -215,5 +215,5 @@ async def test_publication_of_a_missing_table_is_a_named_failure(inside: Connect
     )
     failures = await run_sql_steps(inside, [step for step in steps if isinstance(step, ContentStep)])
     assert ["absent" in str(failure) for failure in failures] == [True]
-    found = await read_contents(inside, WantedContents(None, {}), DATABASE)
+    found = await read_contents(inside, DesiredContents(None, {}), DATABASE)
     assert found == Contents()

@@ -8,7 +8,7 @@ import hashlib
 import hmac
 import time
 
-from pgherd.desired.databases.roles import WantedRole, WantedRoles
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
@@ -28,10 +28,10 @@ def verifier(password: str) -> Verifier:
     return Verifier(f"SCRAM-SHA-256${ITERATIONS}:{base64.b64encode(b'salt').decode()}${key}:{key}")
 
 
-def cluster(**passwords: str) -> WantedRoles:
-    return WantedRoles(
+def cluster(**passwords: str) -> DesiredRoles:
+    return DesiredRoles(
         roles={
-            name: WantedRole(name=name, origin=RoleOrigin.MANIFEST, flags=LOGIN, password=Secret(password))
+            name: DesiredRole(name=name, origin=RoleOrigin.MANIFEST, flags=LOGIN, password=Secret(password))
             for name, password in passwords.items()
         }
     )

@@ -19,10 +19,10 @@ from demo_context import context
 from pgbouncer_server import running_pgbouncer
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.context import Context, Credential
-from pgherd.desired.databases.contents import WantedContents
-from pgherd.desired.databases.databases import wanted_databases
-from pgherd.desired.databases.pooler_lookup import WantedLookup, wanted_lookup
-from pgherd.desired.databases.roles import wanted_roles
+from pgherd.desired.databases.contents import DesiredContents
+from pgherd.desired.databases.databases import desired_databases
+from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
+from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.poolers.deployment import desired_pooler_auth_secret, desired_pooler_deployment
 from pgherd.facts.catalogs import Catalogs
@@ -54,13 +54,13 @@ def demo(spec: dict[str, Any]) -> Context:
 
 async def settle(server: Server, ctx: Context) -> None:
     """What the operator does pass by pass: roles and databases, then what stands inside."""
-    lookup = wanted_lookup(ctx)
-    assert isinstance(lookup, WantedLookup)
-    roles = wanted_roles(ctx)
+    lookup = desired_lookup(ctx)
+    assert isinstance(lookup, DesiredLookup)
+    roles = desired_roles(ctx)
     roles = replace(roles, roles={name: role for name, role in roles.roles.items() if name in ctx.credentials})
     async with connect(server.address(), writable=True) as conn:
         seen = await read_catalogs(conn, roles.names)
-        steps = [*role_changes(roles, seen), *database_changes(wanted_databases(ctx, roles), roles, seen)]
+        steps = [*role_changes(roles, seen), *database_changes(desired_databases(ctx, roles), roles, seen)]
         assert await run_sql_steps(conn, [step for step in steps if isinstance(step, SqlStep)]) == ()
         seen = await read_catalogs(conn, roles.names)
     for database in (one.name for one in seen.databases.values() if one.is_entered):
@@ -68,8 +68,8 @@ async def settle(server: Server, ctx: Context) -> None:
             await _install(conn, database, lookup, seen)
 
 
-async def _install(conn: Any, database: str, lookup: WantedLookup, seen: Catalogs) -> None:
-    found = replace(seen, contents={database: await read_contents(conn, WantedContents(lookup), database)})
+async def _install(conn: Any, database: str, lookup: DesiredLookup, seen: Catalogs) -> None:
+    found = replace(seen, contents={database: await read_contents(conn, DesiredContents(lookup), database)})
     steps = [step for step in lookup_changes(lookup, found) if isinstance(step, SqlStep)]
     assert await run_sql_steps(conn, steps) == ()
 

@@ -15,11 +15,11 @@ from psycopg import sql
 from demo_context import PASSWORD, context
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.context import Context, Credential
-from pgherd.desired.databases.contents import WantedContents
-from pgherd.desired.databases.databases import wanted_databases
+from pgherd.desired.databases.contents import DesiredContents
+from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.prepared import default_users
-from pgherd.desired.databases.roles import wanted_roles
-from pgherd.desired.databases.schemas import wanted_schemas
+from pgherd.desired.databases.roles import desired_roles
+from pgherd.desired.databases.schemas import desired_schemas
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.observe.passwords import PasswordChecks
@@ -61,21 +61,21 @@ def wish(prepared: dict[str, Any], **spec: Any) -> Context:
 
 
 async def look(server: Server, conn: Connection, ctx: Context) -> Catalogs:
-    roles, schemas = wanted_roles(ctx), wanted_schemas(ctx)
+    roles, schemas = desired_roles(ctx), desired_schemas(ctx)
     catalogs = await PasswordChecks().checked(Key("default", "a"), await read_catalogs(conn, roles.names), roles)
     contents = {}
     for database in sorted(set(schemas) & set(catalogs.databases)):
         async with connect(server.address(database)) as inside:
-            contents[database] = await read_contents(inside, WantedContents(schemas=schemas), database)
+            contents[database] = await read_contents(inside, DesiredContents(schemas=schemas), database)
     return replace(catalogs, contents=contents)
 
 
 def planned(ctx: Context, catalogs: Catalogs) -> list[SqlStep]:
-    roles = wanted_roles(ctx)
+    roles = desired_roles(ctx)
     items = [
         *role_changes(roles, catalogs),
-        *database_changes(wanted_databases(ctx, roles), roles, catalogs),
-        *schema_changes(wanted_schemas(ctx), catalogs, available_roles(roles, catalogs)),
+        *database_changes(desired_databases(ctx, roles), roles, catalogs),
+        *schema_changes(desired_schemas(ctx), catalogs, available_roles(roles, catalogs)),
     ]
     assert not [item for item in items if isinstance(item, Blocked)]
     return [item for item in items if isinstance(item, SqlStep)]

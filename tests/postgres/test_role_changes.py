@@ -11,8 +11,8 @@ from psycopg import sql
 
 from pgherd.act.outcome import Failure
 from pgherd.act.sql import run_sql_step, run_sql_steps
-from pgherd.desired.databases.databases import WantedDatabase, WantedDatabases
-from pgherd.desired.databases.roles import WantedRole, WantedRoles
+from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.errors import DatabaseError
 from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs, Membership
@@ -63,21 +63,21 @@ async def clean(conn: Connection) -> AsyncIterator[Connection]:
         await conn.execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(name)))
 
 
-def role(name: str, *flags: str, **more: object) -> WantedRole:
+def role(name: str, *flags: str, **more: object) -> DesiredRole:
     password = draw_password() if "LOGIN" in flags else None
-    wanted = WantedRole(name=name, origin=RoleOrigin.MANIFEST, flags=frozenset(flags), password=password)
+    wanted = DesiredRole(name=name, origin=RoleOrigin.MANIFEST, flags=frozenset(flags), password=password)
     return replace(wanted, **more)  # type: ignore[arg-type]
 
 
 async def settle(
-    conn: Connection, roles: Iterable[WantedRole], databases: Iterable[WantedDatabase] = (), method: str = SCRAM
+    conn: Connection, roles: Iterable[DesiredRole], databases: Iterable[DesiredDatabase] = (), method: str = SCRAM
 ) -> tuple[list[SqlStep], Catalogs]:
     """Plan and run; the second plan must be empty. Returns the steps and the catalogues after them."""
-    wanted = WantedRoles(roles={role.name: role for role in roles}, method=method)
-    wanted_databases = WantedDatabases(tuple(databases))
+    wanted = DesiredRoles(roles={role.name: role for role in roles}, method=method)
+    desired_databases = DesiredDatabases(tuple(databases))
 
     def planned(seen: Catalogs) -> list[SqlStep]:
-        items = [*role_changes(wanted, seen), *database_changes(wanted_databases, wanted, seen)]
+        items = [*role_changes(wanted, seen), *database_changes(desired_databases, wanted, seen)]
         assert not [item for item in items if isinstance(item, Blocked)]
         return [item for item in items if isinstance(item, SqlStep)]
 
@@ -107,7 +107,7 @@ async def test_hostile_names(clean: Connection, server: Server) -> None:
         role(name, "LOGIN", settings={"search_path": f'"$user", "{name.replace(chr(34), chr(34) * 2)}"'})
         for name in HOSTILE
     ]
-    databases = [WantedDatabase(name, name, "test") for name in HOSTILE]
+    databases = [DesiredDatabase(name, name, "test") for name in HOSTILE]
     steps, after = await settle(clean, wanted, databases)
     assert len(steps) == 3 * len(HOSTILE)
     assert set(after.roles) == set(HOSTILE)
@@ -226,8 +226,8 @@ async def test_settings_are_set_once(clean: Connection, setting: str, value: str
 
 async def test_owner_of_a_database_changes(clean: Connection) -> None:
     roles = [role("old_owner"), role("new_owner")]
-    await settle(clean, roles, [WantedDatabase("foo", "old_owner", "test")])
-    steps, after = await settle(clean, roles, [WantedDatabase("foo", "new_owner", "test")])
+    await settle(clean, roles, [DesiredDatabase("foo", "old_owner", "test")])
+    steps, after = await settle(clean, roles, [DesiredDatabase("foo", "new_owner", "test")])
     assert [type(step) for step in steps] == [AlterDatabaseOwner]
     assert after.databases["foo"].owner == "new_owner"
 

@@ -103,7 +103,7 @@ class Reason(StrEnum):
     UNKNOWN = "Unknown"
 
 
-LASTS_UNTIL_SOMEBODY_ACTS = frozenset(
+NEEDS_ACTION = frozenset(
     {
         Reason.READ_ONLY,
         Reason.INVALID,

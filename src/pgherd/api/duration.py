@@ -20,7 +20,7 @@ _UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": 10
 _PART = re.compile(r"(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)", re.ASCII)
 _WHOLE = re.compile(rf"([+-]?)(0|(?:{_PART.pattern})+)", re.ASCII)
 _LIMIT = 2**63
-CURE = "write a number with a unit, for example 30s, 5m or 1h30m"
+FIX = "write a number with a unit, for example 30s, 5m or 1h30m"
 
 
 def parse_duration(text: str) -> timedelta:
@@ -30,7 +30,7 @@ def parse_duration(text: str) -> timedelta:
     """
     match = _WHOLE.fullmatch(text) if len(text) <= 100 else None
     if match is None:
-        raise ValueError(f"not a duration: {text[:40]!r}; {CURE}")
+        raise ValueError(f"not a duration: {text[:40]!r}; {FIX}")
     nanoseconds = sum(
         (Fraction(number) if number[0] != "." else Fraction("0" + number)) * _UNITS[unit]
         for number, unit in _PART.findall(text)
@@ -60,11 +60,11 @@ def _validated(value: Any) -> Any:
     if isinstance(value, timedelta):
         return value
     if not isinstance(value, str):
-        raise problem("must be a duration", CURE)
+        raise problem("must be a duration", FIX)
     try:
         return parse_duration(value)
     except ValueError:
-        raise problem("is not a duration", CURE) from None
+        raise problem("is not a duration", FIX) from None
 
 
 Duration = Annotated[

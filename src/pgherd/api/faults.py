@@ -21,7 +21,7 @@ DECODING = "decoding"
 EMBEDDED = "embedded"
 """Type of the one error that carries all errors found inside an embedded Kubernetes object."""
 
-_CURES = {
+_FIXES = {
     "string_type": 'write a string; numbers and yes/no need quotes, as in "18"',
     "bool_type": "write true or false, without quotes",
     "int_type": "write a whole number, without quotes",
@@ -29,7 +29,7 @@ _CURES = {
     "model_type": "write a mapping (key: value)",
     "list_type": "write a list (- item)",
 }
-_WANTED = {
+_PROBLEMS = {
     "string_type": "must be a string",
     "bool_type": "must be true or false",
     "int_type": "must be a whole number",
@@ -79,7 +79,7 @@ def _one(detail: ErrorDetails, base: str) -> Iterator[tuple[str, Fault]]:
     elif kind == "less_than_equal":
         yield kind, Fault(path, "is too large", f"use at most {context['le']}", shown_value)
     else:
-        yield kind, Fault(path, _WANTED.get(kind, detail["msg"]), _CURES.get(kind, ""), shown_value)
+        yield kind, Fault(path, _PROBLEMS.get(kind, detail["msg"]), _FIXES.get(kind, ""), shown_value)
 
 
 def type_name(value: Any) -> str:

@@ -8,7 +8,7 @@ from pgherd.api.types import DNS_SUBDOMAIN
 
 LONGEST = 63
 _NAME = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?")
-VALUE_CURE = f"use letters, digits, -, _ and ., at most {LONGEST}, with a letter or a digit at both ends"
+VALUE_FIX = f"use letters, digits, -, _ and ., at most {LONGEST}, with a letter or a digit at both ends"
 
 
 def is_label_key(text: str) -> bool:

@@ -23,7 +23,7 @@ Version = Literal["12", "13", "14", "15", "16", "17", "18"]
 
 POSTGRES_VERSIONS: tuple[str, ...] = get_args(Version)
 
-ENDED_VERSIONS = ("12", "13")
+END_OF_LIFE_VERSIONS = ("12", "13")
 """Those past their end of life: accepted, so that such clusters can be taken over and upgraded."""
 
 KUBERNETES_VERSIONS = ("1.27", "1.28", "1.29", "1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37")
@@ -107,12 +107,12 @@ Integer = Annotated[int, BeforeValidator(_integral), Field(ge=-(2**63), le=2**63
 WithoutNulls = BeforeValidator(_without_nulls)
 StringMap = Annotated[dict[str, str], WithoutNulls]
 
-_CPU_CURE = "write cores or thousandths of a core, for example 500m or 1.5"
-_MEMORY_CURE = "write bytes with a binary or decimal suffix, for example 512Mi, 10Gi or 1.5G"
-_CRON_CURE = "write five fields of numbers, * and /step, for example 30 00 * * *"
-_WINDOW_CURE = "write HH:MM-HH:MM or Ddd:HH:MM-HH:MM in UTC, for example Sat:02:00-04:00"
+_CPU_FIX = "write cores or thousandths of a core, for example 500m or 1.5"
+_MEMORY_FIX = "write bytes with a binary or decimal suffix, for example 512Mi, 10Gi or 1.5G"
+_CRON_FIX = "write five fields of numbers, * and /step, for example 30 00 * * *"
+_WINDOW_FIX = "write HH:MM-HH:MM or Ddd:HH:MM-HH:MM in UTC, for example Sat:02:00-04:00"
 
-Cpu = Annotated[str, AfterValidator(matching(P_CPU, "an amount of CPU", _CPU_CURE)), Schema({"pattern": P_CPU})]
+Cpu = Annotated[str, AfterValidator(matching(P_CPU, "an amount of CPU", _CPU_FIX)), Schema({"pattern": P_CPU})]
 """A CPU quantity as a string; a bare number is refused."""
 
 P_MEMORY_ACCEPTED = r"^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$"
@@ -120,14 +120,14 @@ P_MEMORY_ACCEPTED = r"^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$"
 
 Memory = Annotated[
     str,
-    AfterValidator(matching(P_MEMORY_ACCEPTED, "an amount of memory or storage", _MEMORY_CURE)),
+    AfterValidator(matching(P_MEMORY_ACCEPTED, "an amount of memory or storage", _MEMORY_FIX)),
     Schema({"pattern": P_MEMORY_ACCEPTED}),
 ]
 """A memory, volume or huge page size as a string; :func:`pgherd.api.quantity.canonical` makes it Kubernetes' own."""
 
-Cron = Annotated[str, AfterValidator(matching(P_CRON, "a cron schedule", _CRON_CURE)), Schema({"pattern": P_CRON})]
+Cron = Annotated[str, AfterValidator(matching(P_CRON, "a cron schedule", _CRON_FIX)), Schema({"pattern": P_CRON})]
 WindowText = Annotated[
-    str, AfterValidator(matching(P_WINDOW, "a maintenance window", _WINDOW_CURE)), Schema({"pattern": P_WINDOW})
+    str, AfterValidator(matching(P_WINDOW, "a maintenance window", _WINDOW_FIX)), Schema({"pattern": P_WINDOW})
 ]
 Cidr = Annotated[
     str,

@@ -23,7 +23,7 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Supposition
 from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import FormerData, read_former_data
+from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -124,11 +124,11 @@ def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
     return operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
 
 
-def _former_data(members: Members) -> FormerData | None:
+def _former_data(members: Members) -> PreviousData | None:
     """What the leader keeps of the former version; without a leader, what any member keeps."""
     leader = members.leader.name if members.leader else ""
     annotations = (pod.metadata.annotations for pod in members.pods if leader in ("", pod.metadata.name))
-    return next(filter(None, map(read_former_data, annotations)), None)
+    return next(filter(None, map(read_previous_data, annotations)), None)
 
 
 async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool = False) -> None:
@@ -150,7 +150,7 @@ async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool
     await ask(invocation, name, request)
 
 
-def _tell_unknown_loss(name: str, former: FormerData | None) -> None:
+def _tell_unknown_loss(name: str, former: PreviousData | None) -> None:
     """No server runs that has counted what was written."""
     if former is not None and former.state and not former.follow:
         output.say(f"The former version has every row until this: {former.state}.")
@@ -159,7 +159,7 @@ def _tell_unknown_loss(name: str, former: FormerData | None) -> None:
     )
 
 
-async def _tell_loss(session: Session, leader: str, superuser: str, former: FormerData | None) -> None:
+async def _tell_loss(session: Session, leader: str, superuser: str, former: PreviousData | None) -> None:
     """What was written since, as far as the primary knows. What it cannot know is said, too."""
     written = []
     for database in await rows(session, leader, superuser, DATABASES):

@@ -86,7 +86,7 @@ class Historian:
         moment = Moment(datetime.now(UTC), self.leading_since)
         former = self._record(observed.key)
         if observed.key not in self._records:
-            former = recording.rested(former, resource.as_wanted_since(), moment)
+            former = recording.rested(former, resource.reconciled_since(), moment)
         record = note_failovers(former, read_changes(state.timelines), moment.now) if state.timelines else former
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)

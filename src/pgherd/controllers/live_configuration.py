@@ -22,7 +22,7 @@ from datetime import UTC, datetime
 from typing import Any, NoReturn
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.api.configuration.checks import unworkable_options
+from pgherd.api.configuration.checks import unusable_options
 from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
@@ -132,8 +132,8 @@ class LiveConfiguration:
         self._seen = version
         try:
             config = read_configuration(view, self._overrides)
-            former = unworkable_options(self.current)
-            if new := [fault for fault in unworkable_options(config) if fault not in former]:
+            former = unusable_options(self.current)
+            if new := [fault for fault in unusable_options(config) if fault not in former]:
                 raise ManifestError(str(self._ref), new)
         except ManifestError as error:
             self._refuse(error)

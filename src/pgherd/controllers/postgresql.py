@@ -190,7 +190,7 @@ class Controller:
             if not gone and any(planned.plan.steps) and await went_with_definition(self.clients.kube, resource):
                 return replace(planned, plan=Plan(resource.key, (Section("deletion", blocked=(HELD,)),)))
             return planned
-        observed = replace(observed, others_first=self.rollout.others_first(resource, config))
+        observed = replace(observed, rollout_wait_reason=self.rollout.rollout_wait_reason(resource, config))
         trial = partial(self.trials.refused, self.clients.kube)
         return await plan_pass(observed, config, self.databases, now, trial)
 

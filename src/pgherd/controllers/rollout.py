@@ -16,7 +16,7 @@ from pgherd.api.windows import OPEN_UNTIL, read_opening
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import TURN, Turns, turns
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT, RolloutSlots, rollout_slots
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue
@@ -42,7 +42,7 @@ class Rollout:
     _waiting: dict[Key, None] = field(default_factory=dict)
     _stuck: tuple[Key, ...] = ()
 
-    def others_first(self, resource: PostgresqlResource, config: OperatorConfiguration) -> str:
+    def rollout_wait_reason(self, resource: PostgresqlResource, config: OperatorConfiguration) -> str:
         """Why this cluster has to wait for others; empty when it need not."""
         return "" if _goes_at_once(resource) else self._turns().before(resource.key, config.max_updating_clusters)
 
@@ -52,7 +52,7 @@ class Rollout:
         if resource is None or is_going(observed):
             self._waiting.pop(observed.key, None)
             return True
-        if observed.others_first:
+        if observed.rollout_wait_reason:
             self._waiting[observed.key] = None
             return True
         needed = bool(limit) and not _goes_at_once(resource) and needs_rollout_slot(planned.plan)
@@ -61,7 +61,7 @@ class Rollout:
         if observed.key in self._waiting:
             del self._waiting[observed.key]
             self._wake(0 if needed else 1)
-        if needed and TURN not in resource.metadata.annotations:
+        if needed and ROLLOUT_SLOT not in resource.metadata.annotations:
             self._begun.add(observed.key)
             try:
                 await self._annotate(observed.key, datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
@@ -72,7 +72,7 @@ class Rollout:
     async def end(self, planned: PlannedPass) -> None:
         """Give the turn back once all members are well and nothing is left to do."""
         observed, plan = planned.observed, planned.plan
-        if observed.resource is None or TURN not in observed.resource.metadata.annotations:
+        if observed.resource is None or ROLLOUT_SLOT not in observed.resource.metadata.annotations:
             return
         if not plan.effects and not planned.unsettled and not any(isinstance(step, Wait) for step in plan.steps):
             await self._annotate(observed.key, None)
@@ -85,7 +85,7 @@ class Rollout:
         old, new = change.old, change.new
         if change.resource is not POSTGRESQLS:
             return
-        if isinstance(new, PostgresqlResource) and TURN in new.metadata.annotations and self.mine(new):
+        if isinstance(new, PostgresqlResource) and ROLLOUT_SLOT in new.metadata.annotations and self.mine(new):
             self._marked.add(new.key)
         elif isinstance(old, PostgresqlResource) and old.key in self._marked:
             self._marked.discard(old.key)
@@ -96,14 +96,14 @@ class Rollout:
         for key in list(self._waiting)[:count]:
             self.queue.add(key, Priority.RESYNC)
 
-    def _turns(self) -> Turns:
+    def _turns(self) -> RolloutSlots:
         marked = (self.caches.get(POSTGRESQLS, *key) for key in self._marked)
-        known = turns((resource for resource in marked if resource is not None), datetime.now(UTC))
-        return Turns(known.under_way | self._begun, known.stuck)
+        known = rollout_slots((resource for resource in marked if resource is not None), datetime.now(UTC))
+        return RolloutSlots(known.under_way | self._begun, known.stuck)
 
     async def _annotate(self, key: Key, value: str | None) -> None:
         with suppress(NotFound):
-            await self.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": {TURN: value}}})
+            await self.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": {ROLLOUT_SLOT: value}}})
 
 
 def _goes_at_once(resource: PostgresqlResource) -> bool:

@@ -17,7 +17,7 @@ from pgherd.api.operation import Phase
 from pgherd.controllers.report import is_passing
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.temporary_clone import end_of
+from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
 from pgherd.planning.passes import PlannedPass
 
@@ -77,7 +77,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
 def _time_left(planned: PlannedPass) -> float | None:
     """Seconds until a look into the past goes; None for every other cluster, and when its time is over."""
     resource = planned.observed.resource
-    until = end_of(resource.metadata.annotations) if resource is not None else None
+    until = expiry_of(resource.metadata.annotations) if resource is not None else None
     left = (until - datetime.now(UTC)).total_seconds() if until is not None else 0.0
     return left + SOON if left > 0 else None
 

@@ -21,9 +21,9 @@ from pgherd.desired.pods.volumes import POSTGRES, Placement, pod_volumes
 
 #: Seconds for which a finished pod keeps its log, and its volume.
 _TTL = 3600
-_OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION"})
+_SERVER_VARIABLES = frozenset({"SPILO_CONFIGURATION"})
 """Omitted, because the CronJob would otherwise change with every parameter."""
-_OF_ITS_OWN = frozenset({"emptyDir", "secret", "configMap", "projected"})
+_SHAREABLE_VOLUMES = frozenset({"emptyDir", "secret", "configMap", "projected"})
 """Volume types that several pods can mount, including archive credentials. A claim may be exclusive to the member."""
 
 
@@ -79,7 +79,7 @@ def _pod_template(ctx: Context) -> Manifest:
 
 def _is_shared(placement: Placement) -> bool:
     return (placement.containers is None or POSTGRES in placement.containers) and bool(
-        _OF_ITS_OWN & placement.volume.keys()
+        _SHAREABLE_VOLUMES & placement.volume.keys()
     )
 
 
@@ -92,7 +92,7 @@ def _container(ctx: Context, mounts: list[Manifest]) -> Manifest:
             "image": spec.docker_image or ctx.config.docker_image,
             "imagePullPolicy": "IfNotPresent",
             "command": ["prove-backup"],
-            "env": [entry for entry in postgres_environment(ctx) if entry["name"] not in _OF_THE_SERVER],
+            "env": [entry for entry in postgres_environment(ctx) if entry["name"] not in _SERVER_VARIABLES],
             "envFrom": without_nulls(spec.env_from or []),
             "resources": container_resources(ctx, RequestedResources({}, {}, ""), postgres_defaults(ctx)),
             "volumeMounts": [{"name": "pgdata", "mountPath": DATA_PATH}, *mounts],

@@ -74,7 +74,7 @@ class Context:
         of a new cluster (spec objects 4.1).
     ``taken_over``
         another operator created the cluster; see :mod:`pgherd.desired.pods.security`.
-    ``is_look``
+    ``is_temporary_clone``
         the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.temporary_clone`).
     ``operator_namespace``
         where the operator's pods are; empty while it runs in none.
@@ -114,7 +114,7 @@ class Context:
     server_version: str = ""
     statefulset_exists: bool = False
     taken_over: bool = False
-    is_look: bool = False
+    is_temporary_clone: bool = False
     operator_namespace: str = ""
     sidecar_services: frozenset[str] = frozenset()
     event_streams_installed: bool = False

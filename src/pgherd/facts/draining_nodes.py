@@ -16,7 +16,7 @@ from pgherd.facts.shared_objects import Node
 CONTROL_PLANE_LABEL = ("master", "true")
 
 
-def leaving(nodes: Iterable[Node], readiness: Mapping[str, str]) -> Mapping[str, str]:
+def draining(nodes: Iterable[Node], readiness: Mapping[str, str]) -> Mapping[str, str]:
     """Map each draining node to the reason. ``readiness``: labels that keep a node in use while it is cordoned."""
     return {node.metadata.name: "cordoned" for node in nodes if node.spec.unschedulable and not _kept(node, readiness)}
 

@@ -37,7 +37,7 @@ from pgherd.facts.secret import Secret
 
 MANAGER = "pgherd"
 APPLIED = "pgherd.io/applied"
-REFERENCE_MANAGERS = frozenset({"postgres-operator"})
+ZALANDO_MANAGERS = frozenset({"postgres-operator"})
 """Field managers of the Zalando operator: the name of its binary, as client-go sets it."""
 
 CREATED = b"created whole"
@@ -51,7 +51,7 @@ Learned = tuple[str, bytes]
 """Intent of an apply and the ownership it was answered with."""
 
 _INTENT = f'"f:{APPLIED}"'.encode()
-_MARKS = tuple(f'"{manager}"'.encode() for manager in (MANAGER, *REFERENCE_MANAGERS))
+_MARKS = tuple(f'"{manager}"'.encode() for manager in (MANAGER, *ZALANDO_MANAGERS))
 _DIGEST = 16
 _NAMING = frozenset({"name", "namespace", "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields"})
 

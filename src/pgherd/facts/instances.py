@@ -68,7 +68,7 @@ class Instance:
     trouble: str = ""
     """Reason why a container does not run, in Kubernetes' words (``ImagePullBackOff: …``); empty when all run."""
 
-    last_words: str = ""
+    exit_message: str = ""
     """Termination message of the previous PostgreSQL container; empty if there is none."""
 
     @property
@@ -77,7 +77,7 @@ class Instance:
         if self.member is not None and self.member.start_failure:
             return f"{START_FAILURE}: {self.member.start_failure}"
         is_down = self.member is None or self.member.state in DOWN_STATES
-        return self.last_words if is_down and not self.trouble else ""
+        return self.exit_message if is_down and not self.trouble else ""
 
     @property
     def is_leader(self) -> bool:
@@ -96,7 +96,7 @@ class Instance:
         return is_running and self.member is not None and self.member.is_healthy and not self.refuses_writes
 
     @property
-    def leads_for_sure(self) -> bool:
+    def is_confirmed_leader(self) -> bool:
         """True for a healthy leader that responded during this observation.
 
         After a node loses power, Patroni and Kubernetes still report its leader as healthy for half a minute.

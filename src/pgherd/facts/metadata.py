@@ -80,7 +80,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     @property
     def adoptable(self) -> bool:
         """The Zalando operator wrote fields of it: take them over before the first apply (kube/adoption.py)."""
-        return not fingerprint.REFERENCE_MANAGERS.isdisjoint(self.updated_by)
+        return not fingerprint.ZALANDO_MANAGERS.isdisjoint(self.updated_by)
 
     @property
     def deleting(self) -> bool:

@@ -26,7 +26,7 @@ from pgherd.facts.poolers import GATE, GATE_BESIDE_PATRONI, LABEL, SIDECAR, Runn
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.teams import Teams
-from pgherd.facts.temporary_clone import is_look
+from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import Deployment, StatefulSet
@@ -48,7 +48,7 @@ class Observed:
     ``unread``: what could not be read, and why: a kind as a whole, or ``Kind NAMESPACE/name``.
     ``surroundings``: kind → names of the objects that all clusters of the namespace share (service accounts, bindings).
     ``leaving``: draining node → reason (:mod:`pgherd.facts.draining_nodes`).
-    ``others_first``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
+    ``rollout_wait_reason``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
     when this one need not wait.
     ``staying``: true if some node is reachable and not draining.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
@@ -69,7 +69,7 @@ class Observed:
     learned: Container[fingerprint.Learned] = ()
     leaving: Mapping[str, str] = field(default_factory=dict)
     staying: bool = False
-    others_first: str = ""
+    rollout_wait_reason: str = ""
     named: NamedObjects = field(default_factory=NamedObjects)
     teams: Teams = field(default_factory=Teams)
     logins: tuple[PendingLogin, ...] = ()
@@ -118,7 +118,7 @@ class Observed:
         return child if isinstance(child, StatefulSet) else None
 
     @property
-    def is_made(self) -> bool:
+    def is_created(self) -> bool:
         """True if the cluster has a StatefulSet, or pods whose StatefulSet is being replaced."""
         return self.statefulset is not None or any(True for _ in self.pods)
 
@@ -190,9 +190,9 @@ class Observed:
         return {name: view for name, view in children.items() if isinstance(view, PersistentVolumeClaim)}
 
     @property
-    def is_look(self) -> bool:
+    def is_temporary_clone(self) -> bool:
         """True if the cluster is a temporary clone (:mod:`pgherd.facts.temporary_clone`)."""
-        return not self.unread.get("PersistentVolumeClaim") and is_look(self.resource, self.claims.values())
+        return not self.unread.get("PersistentVolumeClaim") and is_temporary_clone(self.resource, self.claims.values())
 
     @property
     def leader(self) -> Instance | None:

@@ -144,7 +144,7 @@ def troubles(pod: Pod) -> Iterator[str]:
                 yield f"not scheduled: {condition.message or condition.reason}"
 
 
-def _last_words(status: ContainerStatus) -> str:
+def _exit_message(status: ContainerStatus) -> str:
     """Return the termination message of a container in CrashLoopBackOff."""
     ended, waiting = status.last_state.terminated, status.state.waiting
     is_restarted = waiting is not None and waiting.reason == "CrashLoopBackOff"
@@ -154,7 +154,7 @@ def _last_words(status: ContainerStatus) -> str:
 def _trouble(status: ContainerStatus) -> str:
     waiting, terminated = status.state.waiting, status.state.terminated
     if waiting is not None and (waiting.message or waiting.reason not in ("ContainerCreating", "PodInitializing")):
-        message = _last_words(status) or _DELAY.sub(r"\1", waiting.message)
+        message = _exit_message(status) or _DELAY.sub(r"\1", waiting.message)
         return f"{waiting.reason}: {message}" if message else waiting.reason
     if terminated is not None and terminated.exit_code:
         message = " ".join(terminated.message.split())

@@ -52,7 +52,7 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         """Since when a condition of the status is True; None when it is not."""
         return self._since(condition, "True")
 
-    def as_wanted_since(self) -> datetime | None:
+    def reconciled_since(self) -> datetime | None:
         """Return the time since which the manifest is fully applied; None if it is not, or if that is unknown."""
         return None if self.is_changing else self._since("Progressing", "False")
 

@@ -1,8 +1,8 @@
 """Rollout slots limit how many clusters apply a new operator configuration or release at once.
 
-A cluster carries the annotation :data:`TURN` from before its first disruptive step until all its members are healthy
-again, so slots survive a change of the operator's leader. An unhealthy cluster keeps its slot. After
-:data:`GETS_WELL_WITHIN`, no further slots are granted until it is fixed or the annotation is removed.
+A cluster carries the annotation :data:`ROLLOUT_SLOT` from before its first disruptive step until all its members are
+healthy again, so slots survive a change of the operator's leader. An unhealthy cluster keeps its slot. After
+:data:`RECOVERY_TIMEOUT`, no further slots are granted until it is fixed or the annotation is removed.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from pgherd.api.conditions import ConditionType
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 
-TURN = "pgherd.io/update-turn"
+ROLLOUT_SLOT = "pgherd.io/update-turn"
 """Annotation of a ``postgresql``; its value is the time at which the slot was taken."""
-GETS_WELL_WITHIN = timedelta(minutes=5)
+RECOVERY_TIMEOUT = timedelta(minutes=5)
 """Longer than recreating a member normally takes. A slower image pull only delays the other clusters."""
 
 
 @dataclass(frozen=True)
-class Turns:
+class RolloutSlots:
     """``under_way``: clusters that hold a slot. ``stuck``: those among them that stay unhealthy."""
 
     under_way: frozenset[Key] = frozenset()
@@ -39,19 +39,19 @@ class Turns:
             return (
                 f"{', '.join(map(str, self.stuck))}: unhealthy since the operator change; rollout stopped. "
                 f"To fix: repair the cluster or correct the configuration. To continue without it: "
-                f"kubectl annotate postgresql -n {first.namespace} {first.name} {TURN}-"
+                f"kubectl annotate postgresql -n {first.namespace} {first.name} {ROLLOUT_SLOT}-"
             )
         if len(self.under_way) >= limit:
             return f"other clusters roll out the operator change first; pgherd now {key.name} skips the wait"
         return ""
 
 
-def turns(resources: Iterable[PostgresqlResource], now: datetime) -> Turns:
+def rollout_slots(resources: Iterable[PostgresqlResource], now: datetime) -> RolloutSlots:
     """Derive the slots from the clusters' annotations and conditions."""
-    marked = [resource for resource in resources if TURN in resource.metadata.annotations]
+    marked = [resource for resource in resources if ROLLOUT_SLOT in resource.metadata.annotations]
     stuck = sorted(
         resource.key
         for resource in marked
-        if (since := resource.true_since(ConditionType.DEGRADED)) is not None and now - since > GETS_WELL_WITHIN
+        if (since := resource.true_since(ConditionType.DEGRADED)) is not None and now - since > RECOVERY_TIMEOUT
     )
-    return Turns(frozenset(resource.key for resource in marked), tuple(stuck))
+    return RolloutSlots(frozenset(resource.key for resource in marked), tuple(stuck))

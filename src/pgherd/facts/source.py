@@ -31,6 +31,6 @@ class SourceServer:
     lacks; negative when it is the other way round.
     """
 
-    takes_writes: bool
+    accepts_writes: bool
     same_data: bool
     ahead: int

@@ -14,11 +14,11 @@ from pgherd.facts.view import View
 
 UNTIL = "pgherd.io/look-until"
 """Annotation of a temporary clone: the RFC 3339 time at which it is deleted, with its volume."""
-MADE_FOR = "pgherd.io/look"
+CREATED_FOR = "pgherd.io/look"
 """Annotation of a claim: the UID of the temporary clone that it was created for."""
 
 
-def end_of(annotations: Mapping[str, str]) -> datetime | None:
+def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
     """Return the expiry time in UTC; None if it is absent, invalid or has no time zone."""
     try:
         moment = datetime.fromisoformat(annotations.get(UNTIL, ""))
@@ -27,11 +27,11 @@ def end_of(annotations: Mapping[str, str]) -> datetime | None:
     return moment.astimezone(UTC) if moment.tzinfo is not None else None
 
 
-def is_look(resource: View | None, claims: Collection[View]) -> bool:
+def is_temporary_clone(resource: View | None, claims: Collection[View]) -> bool:
     """True if the cluster was created as a temporary clone and still expires. One without claims has no data to
     protect.
     """
     if resource is None or UNTIL not in resource.metadata.annotations:
         return False
     uid = resource.metadata.uid
-    return not claims or (bool(uid) and all(claim.metadata.annotations.get(MADE_FOR) == uid for claim in claims))
+    return not claims or (bool(uid) and all(claim.metadata.annotations.get(CREATED_FOR) == uid for claim in claims))

@@ -13,7 +13,7 @@ from pgherd.facts.view import Part
 REPORT = "pgherd.io/upgrade"
 SCRIPT = "pgherd.io/upgrade-script"
 """Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
-FORMER_DATA = "pgherd.io/former-data"
+PREVIOUS_DATA = "pgherd.io/former-data"
 T = TypeVar("T")
 
 
@@ -33,7 +33,7 @@ class UpgradeReport(Part, frozen=True, kw_only=True):
     """End of WAL on a stopped member. A string that sorts later means more data."""
 
 
-class FormerData(Part, frozen=True, kw_only=True):
+class PreviousData(Part, frozen=True, kw_only=True):
     """A complete copy of the previous ``version``'s data, without hard links, and its system identifier.
 
     ``state`` says whether it replicates from the current data, or why it stopped. It is empty if it never did.
@@ -73,14 +73,14 @@ def upgrades_by_script(instance: Instance, operation: str) -> bool:
     return report is not None and report.operation == operation and report.phase == "run"
 
 
-def former_data(instance: Instance) -> FormerData | None:
+def previous_data(instance: Instance) -> PreviousData | None:
     """Return the data that a member keeps for a rollback, or None."""
-    return read_former_data(instance.annotations)
+    return read_previous_data(instance.annotations)
 
 
-def read_former_data(annotations: Mapping[str, str]) -> FormerData | None:
+def read_previous_data(annotations: Mapping[str, str]) -> PreviousData | None:
     """Read the description of the previous data from pod annotations."""
-    return _read(FormerData, annotations.get(FORMER_DATA, ""))
+    return _read(PreviousData, annotations.get(PREVIOUS_DATA, ""))
 
 
 def _read(kind: type[T], text: str) -> T | None:

@@ -95,7 +95,7 @@ def _resolved(path: str) -> tuple[str, list[str]]:
     """Resolve a possibly abbreviated path to a kind and keys."""
     parts = [part for part in OPTIONAL_MARKS.sub("", path).split(".") if part]
     for kind, known in fields().kinds.items():
-        if parts and parts[0].lower() in known["names"] and not _is_of_the_spec(parts):
+        if parts and parts[0].lower() in known["names"] and not _is_spec_field(parts):
             return kind, parts[1:]
     if parts and parts[0] in ("spec", "metadata", "status"):
         return "postgresql", parts
@@ -115,7 +115,7 @@ def _spec() -> Mapping[str, Any]:
     return spec
 
 
-def _is_of_the_spec(parts: list[str]) -> bool:
+def _is_spec_field(parts: list[str]) -> bool:
     """``postgresql`` is a resource and a field of its spec: ``postgresql.parameters`` is meant there."""
     return parts[0] == "postgresql" and parts[1:2] != [] and parts[1] in _keys(_spec()["properties"]["postgresql"])
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 import msgspec
 
 from pgherd.desired.databases import pooler_lookup
-from pgherd.desired.databases.contents import WantedContents, wanted_contents
+from pgherd.desired.databases.contents import DesiredContents, desired_contents
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.desired.databases.teams import LEFT
@@ -77,7 +77,7 @@ def run(world: World, step: SqlStep) -> None:
         databases = {**catalogs.databases, step.database: DatabaseFacts(step.database, step.owner)}
         contents = dict(catalogs.contents)
         if step.database not in catalogs.databases:
-            desired = wanted_contents(world.context)
+            desired = desired_contents(world.context)
             if desired.asks_for(step.database):
                 contents[step.database] = _empty(desired, step.database)
         changed = replace(catalogs, databases=databases, contents=contents)
@@ -147,7 +147,7 @@ def verifier(method: str) -> Verifier:
     return Verifier(f"md5{'0' * 32}" if method == MD5 else f"SCRAM-SHA-256$4096:AA==${'A' * 43}=:{'A' * 43}=")
 
 
-def _empty(desired: WantedContents, database: str) -> Contents:
+def _empty(desired: DesiredContents, database: str) -> Contents:
     return Contents(
         lookup=LookupFacts() if desired.lookup is not None else None,
         schemas=NEW_DATABASE if database in desired.schemas else None,

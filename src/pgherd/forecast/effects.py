@@ -15,7 +15,7 @@ from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import FORMER_DATA, REPORT
+from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT
 from pgherd.forecast import databases
 from pgherd.forecast.members import lead, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created
@@ -88,10 +88,10 @@ def take_effect(world: World, step: Step) -> None:
         case StartUpgrade() | ExchangeData() | TakeOver() | CopyBeside() | GiveUp():
             _advance(world, step)
         case ForgetFormerData():
-            world.change_instances(lambda instance: _annotated(instance, FORMER_DATA, None))
+            world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
         case NameData():
             _upgrade(world, int(step.version))
-            world.change_instances(lambda instance: _annotated(instance, FORMER_DATA, None))
+            world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
         case RecreatePod() | Delete(kind="Pod"):
             world.end_pod(step.name)
         case Delete():
@@ -166,7 +166,7 @@ def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBe
             previous = msgspec.json.encode({"version": step.target, "identifier": step.operation}).decode()
             world.change_instances(
                 lambda instance: (
-                    _annotated(instance, FORMER_DATA, previous) if instance.name == step.member else instance
+                    _annotated(instance, PREVIOUS_DATA, previous) if instance.name == step.member else instance
                 )
             )
     else:

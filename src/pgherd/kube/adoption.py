@@ -15,12 +15,12 @@ from typing import Any
 
 from pgherd.errors import Conflict, Invalid
 from pgherd.facts import fingerprint
-from pgherd.facts.fingerprint import APPLIED, MANAGER, REFERENCE_MANAGERS
+from pgherd.facts.fingerprint import APPLIED, MANAGER, ZALANDO_MANAGERS
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
 
 
-async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = REFERENCE_MANAGERS) -> bool:
+async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> bool:
     """Merge the update entries of ``managers`` into our apply entry. Return False if there are none.
 
     Only top-level fields that occur in ``manifest`` are adopted. If we manage only the metadata of a Secret or
@@ -36,9 +36,7 @@ async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str
     return True
 
 
-async def adopt_as_it_is(
-    kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = REFERENCE_MANAGERS
-) -> None:
+async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> None:
     """Take ownership as if ``manifest`` had been applied, but write only our annotation.
 
     This is for objects that are already equivalent to the manifest and costly to update: a Deployment would replace its

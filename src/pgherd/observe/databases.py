@@ -22,11 +22,11 @@ from dataclasses import dataclass, replace
 
 from pgherd.api.manifest.databases import Removal
 from pgherd.desired.context import Context
-from pgherd.desired.databases.contents import WantedContents, wanted_contents
-from pgherd.desired.databases.databases import WantedDatabases, wanted_databases
+from pgherd.desired.databases.contents import DesiredContents, desired_contents
+from pgherd.desired.databases.databases import DesiredDatabases, desired_databases
 from pgherd.desired.databases.personal_logins import login_role
 from pgherd.desired.databases.removal import left
-from pgherd.desired.databases.roles import WantedRoles, wanted_roles
+from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.replicas import replica_count
 from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.catalogs import Catalogs
@@ -51,9 +51,9 @@ LISTED = 50.0
 class _Expected:
     """What the catalogues were compared with."""
 
-    roles: WantedRoles
-    databases: WantedDatabases
-    contents: WantedContents
+    roles: DesiredRoles
+    databases: DesiredDatabases
+    contents: DesiredContents
     removal: Removal | None
     declared: Declared
     logins: frozenset[str]
@@ -151,7 +151,7 @@ async def _read(address: Address, roles: Collection[str], leaving: Collection[st
         return LoginRefused(str(error)) if refused else Unknown(str(error))
 
 
-async def _inside(address: Address, database: str, contents: WantedContents) -> Contents | Unknown:
+async def _inside(address: Address, database: str, contents: DesiredContents) -> Contents | Unknown:
     try:
         async with connect(replace(address, database=database)) as connection:
             return await read_contents(connection, contents, database)
@@ -160,12 +160,12 @@ async def _inside(address: Address, database: str, contents: WantedContents) -> 
 
 
 def _expected(observed: Observed, context: Context) -> _Expected:
-    roles = wanted_roles(context)
+    roles = desired_roles(context)
     leader = observed.leader
     return _Expected(
         roles=roles,
-        databases=wanted_databases(context, roles),
-        contents=wanted_contents(context),
+        databases=desired_databases(context, roles),
+        contents=desired_contents(context),
         removal=context.postgresql.spec.removal,
         declared=context.declared,
         logins=frozenset(login_role(asked.user) for asked in observed.logins),

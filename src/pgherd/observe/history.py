@@ -22,6 +22,6 @@ async def read_history(kube: Reader, cluster: Key) -> tuple[Entry, ...]:
     ledger = load(stored.get("data") or {})
     if ledger.open:
         resource = await kube.find(POSTGRESQLS.at(*cluster))
-        if resource is not None and (since := resource.as_wanted_since()) is not None:
+        if resource is not None and (since := resource.reconciled_since()) is not None:
             ledger = rested(ledger, since, Moment(since, since))
     return (*older(stored.get("binaryData") or {}), *ledger.entries)

@@ -58,7 +58,7 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         annotations=metadata.annotations,
         member=patroni.member(metadata.name) if isinstance(patroni, PatroniCluster) else None,
         trouble="; ".join(troubles(pod)),
-        last_words=_last_words(pod),
+        exit_message=_last_words(pod),
     )
 
 

@@ -20,7 +20,7 @@ from pgherd.desired.known_names import known_names
 from pgherd.desired.pods.references import pod_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.errors import Forbidden, ManifestError
-from pgherd.facts.draining_nodes import leaving, lost
+from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.fingerprint import Learned
 from pgherd.facts.key import Key
 from pgherd.facts.named_objects import NamedObjects
@@ -72,7 +72,7 @@ class Observer:
             secrets |= claimed_elsewhere(self.caches, key, context)
             if config.kubernetes.enable_cross_namespace_secret:
                 secrets |= await self._secrets_elsewhere(key, manifest, config, unread)
-        going = leaving(self.caches.nodes(), config.kubernetes.node_readiness_label)
+        going = draining(self.caches.nodes(), config.kubernetes.node_readiness_label)
         silent = lost(self.caches.nodes())
         observed = Observed(
             key=key,

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.desired.patroni.current_parameters import present_parameters
+from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
@@ -86,7 +86,7 @@ class ParameterTrials:
 
     async def refused(self, kube: Kube, observed: Observed, manifest: Postgresql) -> Parameters:
         """Names of parameters that the manifest changes and the server would not start with, and why."""
-        leader, present = observed.leader, present_parameters(observed)
+        leader, present = observed.leader, current_parameters(observed)
         wanted = dict(_tried(manifest.spec.postgresql.parameters or {}))
         if present is None or leader is None or not leader.is_healthy or not present.is_whole:
             return self._refused_before(observed.key, wanted)

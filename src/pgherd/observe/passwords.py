@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from pgherd.desired.databases.roles import WantedRoles
+from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
@@ -30,7 +30,7 @@ class PasswordChecks:
         self._turn = asyncio.Lock()
         self._answers: dict[Key, dict[_Question, bool]] = {}
 
-    async def checked(self, key: Key, catalogs: Catalogs, wanted: WantedRoles) -> Catalogs:
+    async def checked(self, key: Key, catalogs: Catalogs, wanted: DesiredRoles) -> Catalogs:
         """The catalogues, whose roles say whether their passwords fit."""
         known, answers = self._answers.get(key, {}), dict[_Question, bool]()
         roles: dict[str, RoleFacts] = {}

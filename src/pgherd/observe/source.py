@@ -92,7 +92,7 @@ async def ask(source: Address, leader: Address) -> SourceServer | Unknown:
         theirs, ours = await asyncio.gather(_about(source), _about(leader))
     except (DatabaseError, Unreachable) as error:
         return Unknown(str(error))
-    return SourceServer(takes_writes=not theirs[0], same_data=theirs[1] == ours[1], ahead=theirs[2] - ours[2])
+    return SourceServer(accepts_writes=not theirs[0], same_data=theirs[1] == ours[1], ahead=theirs[2] - ours[2])
 
 
 async def _about(address: Address) -> tuple[bool, int, int]:

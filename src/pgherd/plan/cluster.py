@@ -10,7 +10,7 @@ from functools import cached_property
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
-from pgherd.desired.databases.roles import WantedRoles, wanted_roles
+from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts.observed import Observed
@@ -47,8 +47,8 @@ class Cluster:
         return with_live_claim_labels(current, with_change(current, manifest, lazy=lazy))
 
     @cached_property
-    def roles(self) -> WantedRoles:
-        return wanted_roles(self.context)
+    def roles(self) -> DesiredRoles:
+        return desired_roles(self.context)
 
     @cached_property
     def role_secrets(self) -> tuple[RoleSecret, ...]:

@@ -143,7 +143,7 @@ class Pass(Cluster):
 
     def _template_is_held(self) -> bool:
         """True if the new pod template waits for a rollout slot or a missing object."""
-        if not self.observed.others_first and not self.observed.named.missing:
+        if not self.observed.rollout_wait_reason and not self.observed.named.missing:
             return False
         return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in self.pods)
 

@@ -23,7 +23,7 @@ def held_back(cluster: Cluster, operation: WindowOperation, subject: str) -> Blo
 
 def after_others(cluster: Cluster, subject: str) -> Blocked | None:
     """Block an action that must wait for a rollout slot; None if it may start."""
-    reason = cluster.observed.others_first
+    reason = cluster.observed.rollout_wait_reason
     return Blocked(subject, reason) if reason else None
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.types import ENDED_VERSIONS
+from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.desired.advice.notice import Notice
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.data_volume import data_volume
@@ -141,7 +141,7 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
     if facts.unhandled:
         message = f"not handled by this version of pgherd: {', '.join(facts.unhandled)}"
         return DerivedCondition(kind, True, Reason.NOT_YET_HANDLED, "; ".join(filter(None, (message, advice))))
-    if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in ENDED_VERSIONS:
+    if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in END_OF_LIFE_VERSIONS:
         return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice)
     return DerivedCondition(kind, True, Reason.WARNINGS if advice else Reason.VALID, advice)
 
@@ -219,8 +219,8 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     if facts.desired is None and not plan.blocked and not facts.deleting:
         return DerivedCondition(kind, False, Reason.INVALID, "nothing is changed until the manifest can be used")
     if plan.blocked:
-        others_first = all(item.because == facts.observed.others_first for item in plan.blocked)
-        reason = Reason.OTHERS_FIRST if others_first else Reason.BLOCKED
+        rollout_wait_reason = all(item.because == facts.observed.rollout_wait_reason for item in plan.blocked)
+        reason = Reason.OTHERS_FIRST if rollout_wait_reason else Reason.BLOCKED
         return DerivedCondition(kind, True, reason, "; ".join(str(item) for item in plan.blocked))
     if effects := plan.effects:
         return DerivedCondition(kind, True, reason, "; ".join(dict.fromkeys(step.describe() for step in effects)))

@@ -144,7 +144,7 @@ async def plan_pass(
     if (blind := without_rights(observed)) is not None:
         return PlannedPass(observed, blind)
     try:
-        require_usable(manifest, config, created=observed.is_made)
+        require_usable(manifest, config, created=observed.is_created)
         if trial is not None:
             observed = replace(observed, refused_parameters=await trial(observed, manifest))
         context = build_context(observed, manifest, config, draw_password)

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from psycopg.rows import TupleRow
 
-from pgherd.desired.databases.contents import WantedContents
+from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.pooler_lookup import FUNCTION
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
 from pgherd.postgres.connection import Connection, Query, fetch_together
@@ -61,7 +61,7 @@ SELECT w.schema, w.name
 """
 
 
-async def read_contents(conn: Connection, wanted: WantedContents, database: str) -> Contents:
+async def read_contents(conn: Connection, wanted: DesiredContents, database: str) -> Contents:
     """Read what was asked for in ``database``, which is that of the connection. Needs a superuser."""
     lookup, published, schemas = wanted.lookup, wanted.published(database), wanted.schemas.get(database)
     grants = sorted(wanted.grants.get(database, ()))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.desired.databases.schemas import WantedSchemas
+from pgherd.desired.databases.schemas import DesiredSchemas
 from pgherd.facts.schemas import Creator, DefaultPrivilege, ExtensionFacts, Kind, SchemaFacts, Schemas
 from pgherd.postgres.connection import Query
 
@@ -48,7 +48,7 @@ _KINDS = {"n": Kind.SCHEMAS, "r": Kind.TABLES, "S": Kind.SEQUENCES, "f": Kind.FU
 """``defaclobjtype``; kinds of later versions (large objects) are none of our business."""
 
 
-def schema_queries(wanted: WantedSchemas) -> tuple[Query, ...]:
+def schema_queries(wanted: DesiredSchemas) -> tuple[Query, ...]:
     """What to ask; :func:`read_schemas` takes the answers in the same order."""
     extensions = [name for name, _ in wanted.extensions]
     queries: tuple[Query, ...] = ((_SCHEMAS, (list(wanted.names),)), (_DEFAULTS, (list(wanted.creators),)))

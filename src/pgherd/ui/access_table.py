@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from pgherd.api.manifest.databases import Grant
 from pgherd.desired.context import Context
-from pgherd.desired.databases.databases import WantedDatabase, wanted_databases
-from pgherd.desired.databases.roles import WantedRole, wanted_roles
+from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
+from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
 
 ORIGINS: Mapping[RoleOrigin, str] = {
@@ -61,7 +61,7 @@ class Access:
 
 def access(ctx: Context) -> Access:
     """Everything of one cluster."""
-    wanted = wanted_roles(ctx)
+    wanted = desired_roles(ctx)
     secrets = {secret.role: f"{secret.namespace}/{secret.name}" for secret in role_secrets(ctx)}
     roles = sorted(wanted.roles.values(), key=lambda role: ("LOGIN" not in role.flags, role.name))
     logins = [role for role in roles if "LOGIN" in role.flags]
@@ -71,7 +71,7 @@ def access(ctx: Context) -> Access:
     grants = ctx.postgresql.spec.grants or ()
     databases = [
         _database(database, ordinary, [_grant(grant) for grant in grants if grant.database == database.name])
-        for database in wanted_databases(ctx, wanted).databases
+        for database in desired_databases(ctx, wanted).databases
     ]
     rows = [
         RoleRow(
@@ -103,7 +103,7 @@ def proposed_login(table: Access, shown: str = "") -> tuple[str, str]:
     return next(iter(ordinary or usable), (shown or next(iter(logins), "postgres"), "postgres"))
 
 
-def _groups(role: WantedRole, roles: Mapping[str, WantedRole]) -> frozenset[str]:
+def _groups(role: DesiredRole, roles: Mapping[str, DesiredRole]) -> frozenset[str]:
     """The role itself and all that it is a member of, directly or through others."""
     found, left = {role.name}, [*role.member_of]
     while left:
@@ -114,7 +114,7 @@ def _groups(role: WantedRole, roles: Mapping[str, WantedRole]) -> frozenset[str]
     return frozenset(found)
 
 
-def _database(database: WantedDatabase, logins: Mapping[str, frozenset[str]], grants: Sequence[str]) -> DatabaseRow:
+def _database(database: DesiredDatabase, logins: Mapping[str, frozenset[str]], grants: Sequence[str]) -> DatabaseRow:
     name, owner = database.name, database.owner
     changes = tuple(login for login, groups in logins.items() if owner in groups)
     writes = _below(name, "writer", logins, changes)

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from pgherd.api.conditions import LASTS_UNTIL_SOMEBODY_ACTS, Reason
+from pgherd.api.conditions import NEEDS_ACTION, Reason
 from pgherd.client.objects import age, at_path
 from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.postgresql import PostgresqlResource
@@ -46,7 +46,7 @@ CURE = "Cure: "
 """What follows is for a person; a message about something that ends by itself has none."""
 _FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
 """What is tried again without end, and fails each time for the same reason."""
-_NEEDS_SOMEBODY = LASTS_UNTIL_SOMEBODY_ACTS | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
+_NEEDS_SOMEBODY = NEEDS_ACTION | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
 
 
 @dataclass(frozen=True)

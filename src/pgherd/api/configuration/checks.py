@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import value_of
-from pgherd.api.labels import VALUE_CURE, is_label_key, is_label_value
+from pgherd.api.labels import VALUE_FIX, is_label_key, is_label_value
 from pgherd.api.types import DNS_SUBDOMAIN
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
@@ -50,7 +50,7 @@ TOLERATION: Mapping[str, tuple[str, ...]] = {
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 
 
-def unworkable_options(config: OperatorConfiguration) -> list[Fault]:
+def unusable_options(config: OperatorConfiguration) -> list[Fault]:
     """Return all such errors, with paths relative to ``configuration``."""
     return [*_templates(config), *_labels(config), *_toleration(config.kubernetes.toleration)]
 
@@ -78,13 +78,13 @@ def _labels(config: OperatorConfiguration) -> Iterator[Fault]:
     for path in LABELS:
         for key, value in value_of(config, path).items():
             if not is_label_key(key):
-                yield Fault(path, "has an invalid label key", VALUE_CURE, shown(key))
+                yield Fault(path, "has an invalid label key", VALUE_FIX, shown(key))
             elif not is_label_value(value):
-                yield Fault(path, f"gives {key} an invalid label value", VALUE_CURE, shown(value))
+                yield Fault(path, f"gives {key} an invalid label value", VALUE_FIX, shown(value))
     for path in LABEL_KEYS:
         key = value_of(config, path)
         if not is_label_key(key):
-            yield Fault(path, "is not a valid label key", VALUE_CURE, shown(key))
+            yield Fault(path, "is not a valid label key", VALUE_FIX, shown(key))
 
 
 def _toleration(toleration: Mapping[str, str]) -> Iterator[Fault]:

@@ -13,7 +13,7 @@ from typing import Any
 
 from pydantic import BaseModel, SecretStr
 
-from pgherd.api.configuration.checks import unworkable_options
+from pgherd.api.configuration.checks import unusable_options
 from pgherd.api.configuration.configmap import ROLE_KEYS, decode_map, keys, parse_configmap
 from pgherd.api.configuration.crd_form import KIND, default_configuration, is_empty, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
@@ -90,12 +90,12 @@ def to_crd(
         Fault(fault.path, f"cannot be written in this form: {fault.problem}", fault.cure)
         for fault in check(structural(OperatorConfiguration, described=False), body)
     ]
-    losses += _not_given_back(config, body, {fault.path for fault in losses})
+    losses += _round_trip_losses(config, body, {fault.path for fault in losses})
     metadata = {"name": name, **({"namespace": namespace} if namespace else {})}
     return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "configuration": body}, losses
 
 
-def _not_given_back(config: OperatorConfiguration, body: Mapping[str, Any], reported: set[str]) -> list[Fault]:
+def _round_trip_losses(config: OperatorConfiguration, body: Mapping[str, Any], reported: set[str]) -> list[Fault]:
     """Options whose value another reading of the object would change."""
     try:
         again = parse_operator_configuration({"configuration": body})
@@ -206,7 +206,7 @@ def unhandled_options(config: OperatorConfiguration) -> list[Fault]:
     return out
 
 
-def _counting_spaces(path: str, value: Any) -> list[Fault]:
+def _significant_spaces(path: str, value: Any) -> list[Fault]:
     """Report ConfigMap pairs such as ``when_deleted: delete``, where the space becomes part of the value."""
     pairs = value.items() if isinstance(value, dict) else ()
     return [
@@ -232,8 +232,8 @@ def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = N
         elif path in WITHOUT_EFFECT:
             cure = "keep it while the Zalando operator may return, else remove it"
             out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", cure))
-        out += _counting_spaces(path, value_of(config, path))
-    out += [*unhandled_options(config), *unworkable_options(config)]
+        out += _significant_spaces(path, value_of(config, path))
+    out += [*unhandled_options(config), *unusable_options(config)]
     out += [Fault(key, "was removed and has no effect", "remove it") for key in content or () if key in REMOVED_OPTIONS]
     for index, text in enumerate(config.maintenance_windows):
         try:

@@ -54,7 +54,7 @@ def is_empty(option: Option, raw: Any) -> bool:
     return raw in ("", 0, [], {}) and raw is not False
 
 
-def _layered(option: Option, value: Any, section_there: bool) -> tuple[Any, Origin]:
+def _layered(option: Option, value: Any, has_section: bool) -> tuple[Any, Origin]:
     """The effective raw value of one option, and which layer it comes from."""
     defaults = option.defaults
     if value is not None:
@@ -63,7 +63,7 @@ def _layered(option: Option, value: Any, section_there: bool) -> tuple[Any, Orig
         if option.path == POOLER_INSTANCES and value == 1:
             return LEAST_POOLER_INSTANCES, Origin.RAISED
         return value, Origin.GIVEN
-    if section_there and defaults.schema_default is not None:
+    if has_section and defaults.schema_default is not None:
         return defaults.schema_default, Origin.SCHEMA_DEFAULT
     return defaults.missing, Origin.BUILT_IN
 
@@ -84,9 +84,9 @@ def _raw(configuration: Mapping[str, Any]) -> RawConfiguration:
     raw = RawConfiguration({}, {})
     for path, option in all_options().items():
         section = configuration.get(option.section) if option.section else configuration
-        section_there = isinstance(section, Mapping)
+        has_section = isinstance(section, Mapping)
         written = section.get(option.key) if isinstance(section, Mapping) and option.defaults.crd else None
-        value, origin = _layered(option, written, section_there)
+        value, origin = _layered(option, written, has_section)
         raw.values.setdefault(option.section, {})[option.key] = value
         if origin is not Origin.BUILT_IN:
             raw.origins[path] = origin

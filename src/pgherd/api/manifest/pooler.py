@@ -13,7 +13,7 @@ from pgherd.api.types import Int32
 
 _UNQUOTED = re.compile(r"[A-Za-z_][A-Za-z0-9_$]{0,62}")
 UNUSABLE_SCHEMA = "PgBouncer's query cannot name this schema, so only the pooler's own role can log in"
-SCHEMA_CURE = "use letters, digits and '_', no digit and no pg_ in front"
+SCHEMA_FIX = "use letters, digits and '_', no digit and no pg_ in front"
 
 
 def lookup_schema(name: str) -> str | None:

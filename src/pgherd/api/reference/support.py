@@ -50,15 +50,15 @@ GAPS: tuple[Gap, ...] = (
     ),
 )
 
-_LOOKS = "pgherd does not block on waits: it reconciles again when something changes"
+_NO_WAITS = "pgherd does not block on waits: it reconciles again when something changes"
 
 WITHOUT_EFFECT: Mapping[str, str] = {
-    "timeouts.resource_check_interval": _LOOKS,
-    "timeouts.pod_label_wait_timeout": _LOOKS,
-    "timeouts.pod_deletion_wait_timeout": _LOOKS,
-    "timeouts.patroni_api_check_interval": _LOOKS,
-    "timeouts.patroni_api_check_timeout": _LOOKS,
-    "kubernetes.master_pod_move_timeout": f"{_LOOKS}, for as long as a node is draining",
+    "timeouts.resource_check_interval": _NO_WAITS,
+    "timeouts.pod_label_wait_timeout": _NO_WAITS,
+    "timeouts.pod_deletion_wait_timeout": _NO_WAITS,
+    "timeouts.patroni_api_check_interval": _NO_WAITS,
+    "timeouts.patroni_api_check_timeout": _NO_WAITS,
+    "kubernetes.master_pod_move_timeout": f"{_NO_WAITS}, for as long as a node is draining",
     "kubernetes.ignored_annotations": "annotations of others are never compared and never touched",
     "debug.debug_logging": "it is on by default and would flood the log; use pgherd run --debug",
 }

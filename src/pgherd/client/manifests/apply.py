@@ -10,7 +10,7 @@ from pgherd.client.manifests.field_owners import ANNOTATION, Owners, Path, dotte
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
 from pgherd.facts.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
-from pgherd.facts.rollout_slots import TURN
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT
 from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import NO_VERSION, Kube
@@ -146,7 +146,9 @@ def as_written(manifest: Mapping[str, Any]) -> dict[str, Any]:
         return written
     metadata = {key: value for key, value in manifest["metadata"].items() if key not in UNSENT}
     if isinstance(annotations := metadata.get("annotations"), Mapping):
-        metadata["annotations"] = {key: value for key, value in annotations.items() if key not in (LAST_APPLIED, TURN)}
+        metadata["annotations"] = {
+            key: value for key, value in annotations.items() if key not in (LAST_APPLIED, ROLLOUT_SLOT)
+        }
         if annotations and not metadata["annotations"]:
             del metadata["annotations"]
     return {**written, "metadata": metadata}

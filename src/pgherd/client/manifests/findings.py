@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pgherd.api.configuration.checks import unworkable_options
+from pgherd.api.configuration.checks import unusable_options
 from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices, unhandled_options
 from pgherd.api.configuration.configmap import keys
 from pgherd.api.configuration.crd_form import default_configuration
@@ -105,7 +105,7 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         prefix = "data." if kind == CONFIG_MAP else "configuration."
         content: Mapping[str, Any] = obj.get(prefix[:-1]) or {}
         settings = parse(obj, kind)
-        notes, faults = unhandled_options(settings), unworkable_options(settings)
+        notes, faults = unhandled_options(settings), unusable_options(settings)
         remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in (*notes, *faults)]
         remarks += _unknown_options(content) if kind == CONFIG_MAP else []
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
@@ -146,12 +146,12 @@ def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:
     manifest is doubted only if a role of the manifest has a similar name. Without a configuration nothing is known of
     them.
     """
-    from pgherd.desired.databases.databases import similar_role, wanted_databases
+    from pgherd.desired.databases.databases import desired_databases, similar_role
     from pgherd.desired.databases.infrastructure_roles import role_definitions
-    from pgherd.desired.databases.roles import wanted_roles
+    from pgherd.desired.databases.roles import desired_roles
 
-    roles = wanted_roles(context)
-    for fault in wanted_databases(context, roles).faults:
+    roles = desired_roles(context)
+    for fault in desired_databases(context, roles).faults:
         is_misspelled = not fault.value or bool(similar_role(fault.value, roles))
         if is_misspelled or not role_definitions(context.config):
             yield fault, is_misspelled or context.config != default_configuration()

@@ -8,7 +8,7 @@ import zoneinfo
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from pgherd.api.labels import LONGEST, VALUE_CURE, is_label_key, is_label_value
+from pgherd.api.labels import LONGEST, VALUE_FIX, is_label_key, is_label_value
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_CURE
 from pgherd.errors import Fault
@@ -35,7 +35,7 @@ def metadata_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
     metadata, spec = obj.get("metadata") or {}, obj.get("spec") or {}
     team = spec.get("teamId")
     if isinstance(team, str) and not is_label_value(team):  # all objects of the cluster have it as a label
-        yield Fault("spec.teamId", "is not a label value", VALUE_CURE, shown(team))
+        yield Fault("spec.teamId", "is not a label value", VALUE_FIX, shown(team))
     sections = {("metadata", key): metadata.get(key) for key in ("labels", "annotations")}
     sections |= {("spec", key): value for key, value in spec.items() if key.endswith("Annotations")}
     for path, texts in sections.items():
@@ -46,7 +46,7 @@ def metadata_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
             elif not isinstance(value, str):
                 yield Fault(here, "must be a string", "write the value in quotes", shown(value))
             elif path == ("metadata", "labels") and not is_label_value(value):
-                yield Fault(here, "is not a label value", VALUE_CURE, shown(value))
+                yield Fault(here, "is not a label value", VALUE_FIX, shown(value))
 
 
 def _texts(value: Any, at: tuple[str | int, ...]) -> Iterator[tuple[tuple[str | int, ...], str]]:

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import UNTIL, end_of
+from pgherd.facts.temporary_clone import UNTIL, expiry_of
 
 
 def moment_of(resource: Object) -> datetime:
@@ -19,7 +19,7 @@ def moment_of(resource: Object) -> datetime:
 
 def told(resource: Object) -> str:
     """One sentence about a look; empty for every other cluster."""
-    until, source = end_of(resource["metadata"].get("annotations") or {}), at_path(resource, ".spec.clone") or {}
+    until, source = expiry_of(resource["metadata"].get("annotations") or {}), at_path(resource, ".spec.clone") or {}
     if until is None:
         return ""
     moment = here(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier moment"

@@ -30,7 +30,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import turns
+from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.forecast import Forecast, forecast
@@ -124,7 +124,7 @@ async def look_ahead(
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
         if not supposed.now and _waits_for_others(resource):
-            observed = replace(observed, others_first=await _others_first(session, key, config, now))
+            observed = replace(observed, rollout_wait_reason=await _others_first(session, key, config, now))
         if (operation := supposed.operation) is not None:
             operations = {**observed.children.get(POSTGRES_OPERATIONS.kind, {}), operation.metadata.name: operation}
             observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
@@ -161,7 +161,7 @@ def _at_once(
     if not (waits or ahead.blocked) or not isinstance(observed.manifest, Postgresql):
         return None
     opened = with_open_window(observed.manifest, now + OPEN_FOR)
-    at_once = foretell(replace(observed, manifest=opened, others_first=""))
+    at_once = foretell(replace(observed, manifest=opened, rollout_wait_reason=""))
     return at_once if waits or len(at_once.steps) > len(ahead.steps) else None
 
 
@@ -179,7 +179,7 @@ async def _others_first(session: Session, key: Key, config: OperatorConfiguratio
         resources = await session.kube.list(POSTGRESQLS)
     except Forbidden:
         resources = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
-    return turns(resources, now).before(key, config.max_updating_clusters)
+    return rollout_slots(resources, now).before(key, config.max_updating_clusters)
 
 
 def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:

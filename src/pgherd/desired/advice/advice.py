@@ -28,7 +28,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     backups.variables,
     pods.pod_security,
     manifest.sources,
-    manifest.former_spellings,
+    manifest.old_spellings,
     manifest.options,
 )
 

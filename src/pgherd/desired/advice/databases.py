@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.api.manifest.pooler import SCHEMA_CURE, UNUSABLE_SCHEMA, lookup_schema
+from pgherd.api.manifest.pooler import SCHEMA_FIX, UNUSABLE_SCHEMA, lookup_schema
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
@@ -84,7 +84,7 @@ def streams(ctx: Context) -> Iterator[Notice]:
 def pooler(ctx: Context) -> Iterator[Notice]:
     section = ctx.postgresql.spec.connection_pooler
     if section and section.schema_ and lookup_schema(section.schema_) is None:
-        fault = Fault("spec.connectionPooler.schema", UNUSABLE_SCHEMA, SCHEMA_CURE, shown(section.schema_))
+        fault = Fault("spec.connectionPooler.schema", UNUSABLE_SCHEMA, SCHEMA_FIX, shown(section.schema_))
         yield Notice("PoolerSchemaRefused", fault)
     if user := pooler_user_refused(ctx):
         problem = f"is replaced by {pooler_user(ctx)}: the name is protected or belongs to the system"
@@ -92,7 +92,7 @@ def pooler(ctx: Context) -> Iterator[Notice]:
 
 
 PROBLEM = "ends with a line break, which belongs to the password: clients that strip it are refused"
-CURE = "store it without one, for example: printf %s PASSWORD | base64"
+FIX = "store it without one, for example: printf %s PASSWORD | base64"
 
 
 def line_ends(ctx: Context) -> Iterator[Notice]:
@@ -101,10 +101,10 @@ def line_ends(ctx: Context) -> Iterator[Notice]:
     for role, credential in ctx.credentials.items():
         if _ends_with_line(credential.password) and role in secrets and role not in ctx.infrastructure_roles:
             secret = secrets[role]
-            yield Notice("PasswordLineEnd", Fault(f"Secret/{secret.name} data.password", PROBLEM, CURE))
+            yield Notice("PasswordLineEnd", Fault(f"Secret/{secret.name} data.password", PROBLEM, FIX))
     for name, infrastructure_role in ctx.infrastructure_roles.items():
         if _ends_with_line(infrastructure_role.password):
-            yield Notice("PasswordLineEnd", Fault(f"infrastructure role {name}", f"its password {PROBLEM}", CURE))
+            yield Notice("PasswordLineEnd", Fault(f"infrastructure role {name}", f"its password {PROBLEM}", FIX))
 
 
 def _ends_with_line(password: Secret) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pgherd.api.manifest.names import LONGEST_NAME, LONGEST_SERVICE_NAME, service_name_faults
 from pgherd.api.manifest.removed import REMOVED
-from pgherd.api.types import ENDED_VERSIONS
+from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import bad_downscaler_expressions
 from pgherd.desired.context import Context
@@ -21,7 +21,7 @@ from pgherd.fields.paths import shown
 
 def version(ctx: Context) -> Iterator[Notice]:
     path, number = "spec.postgresql.version", ctx.postgresql.spec.postgresql.version
-    if number in ENDED_VERSIONS:
+    if number in END_OF_LIFE_VERSIONS:
         target = ctx.config.major_version_upgrade.target_major_version
         problem = "is past its end of life and no longer receives fixes"
         yield Notice(
@@ -91,7 +91,7 @@ def sources(ctx: Context) -> Iterator[Notice]:
         yield Notice("TlsIgnored", Fault("spec.tls.caSecretName", "is ignored without caFile", "give the file's name"))
 
 
-def former_spellings(ctx: Context) -> Iterator[Notice]:
+def old_spellings(ctx: Context) -> Iterator[Notice]:
     spec = ctx.postgresql.spec
     values = {
         "init_containers": spec.removed_init_containers,

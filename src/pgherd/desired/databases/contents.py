@@ -7,19 +7,19 @@ from dataclasses import dataclass, field
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.grants import compared_grants
-from pgherd.desired.databases.pooler_lookup import WantedLookup, wanted_lookup
-from pgherd.desired.databases.schemas import WantedSchemas, wanted_schemas
-from pgherd.desired.streams.replication import WantedPublications, wanted_publications
+from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
+from pgherd.desired.databases.schemas import DesiredSchemas, desired_schemas
+from pgherd.desired.streams.replication import DesiredPublications, desired_publications
 from pgherd.facts.declared import Grant
 
 
 @dataclass(frozen=True)
-class WantedContents:
+class DesiredContents:
     """Desired database contents. Without change data capture, ``publications`` is None and none are read."""
 
-    lookup: WantedLookup | None = None
-    publications: Mapping[str, WantedPublications] | None = None
-    schemas: Mapping[str, WantedSchemas] = field(default_factory=dict)
+    lookup: DesiredLookup | None = None
+    publications: Mapping[str, DesiredPublications] | None = None
+    schemas: Mapping[str, DesiredSchemas] = field(default_factory=dict)
     """Schemas, privileges and extensions of each database."""
     grants: Mapping[str, frozenset[Grant]] = field(default_factory=dict)
 
@@ -39,8 +39,8 @@ class WantedContents:
         return self.lookup is not None or self.publications is not None or database in {*self.schemas, *self.grants}
 
 
-def wanted_contents(ctx: Context) -> WantedContents:
+def desired_contents(ctx: Context) -> DesiredContents:
     """Return the desired contents. A lookup function with an invalid schema is omitted; the planner reports it."""
-    lookup = wanted_lookup(ctx)
-    function = lookup if isinstance(lookup, WantedLookup) else None
-    return WantedContents(function, wanted_publications(ctx), wanted_schemas(ctx), compared_grants(ctx))
+    lookup = desired_lookup(ctx)
+    function = lookup if isinstance(lookup, DesiredLookup) else None
+    return DesiredContents(function, desired_publications(ctx), desired_schemas(ctx), compared_grants(ctx))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases
-from pgherd.desired.databases.roles import WantedRoles
+from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.errors import Fault
 from pgherd.fields.suggestions import nearest
 
@@ -18,7 +18,7 @@ _LONGEST_NAME = 63
 
 
 @dataclass(frozen=True)
-class WantedDatabase:
+class DesiredDatabase:
     """One database. ``source`` is the field of the manifest that names it."""
 
     name: str
@@ -27,19 +27,19 @@ class WantedDatabase:
 
 
 @dataclass(frozen=True)
-class WantedDatabases:
+class DesiredDatabases:
     """The valid databases, and the errors of skipped entries."""
 
-    databases: tuple[WantedDatabase, ...]
+    databases: tuple[DesiredDatabase, ...]
     faults: tuple[Fault, ...] = ()
 
 
-def similar_role(name: str, roles: WantedRoles) -> str:
+def similar_role(name: str, roles: DesiredRoles) -> str:
     """The role that a misspelt name was probably meant for; empty when none is similar."""
     return nearest(name, roles.roles)
 
 
-def wanted_databases(ctx: Context, roles: WantedRoles) -> WantedDatabases:
+def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
     """Return the databases of ``spec.databases``, then the prepared ones.
 
     Entries with an invalid name or unknown owner are skipped. For a database in both sections, ``spec.databases`` sets
@@ -59,11 +59,11 @@ def wanted_databases(ctx: Context, roles: WantedRoles) -> WantedDatabases:
             cure = f"did you mean {similar}? Otherwise {cure}" if similar else cure
             faults.append(Fault(path, "the owner is not a role of this cluster", cure, owner))
         else:
-            databases.append(WantedDatabase(name, owner, path))
+            databases.append(DesiredDatabase(name, owner, path))
     named = {database.name for database in databases}
     databases += [
-        WantedDatabase(database.name, database.roles.owner, database.source)
+        DesiredDatabase(database.name, database.roles.owner, database.source)
         for database in prepared_databases(ctx).databases
         if database.name not in named
     ]
-    return WantedDatabases(tuple(databases), tuple(faults))
+    return DesiredDatabases(tuple(databases), tuple(faults))

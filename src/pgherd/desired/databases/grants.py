@@ -22,14 +22,14 @@ _WRITES_SEQUENCES = frozenset({"INSERT", "UPDATE"})
 
 
 @dataclass(frozen=True)
-class WantedGrants:
+class DesiredGrants:
     """The valid grants, and the errors of skipped entries."""
 
     grants: frozenset[Grant] = frozenset()
     faults: tuple[Fault, ...] = ()
 
 
-def wanted_grants(ctx: Context) -> WantedGrants:
+def desired_grants(ctx: Context) -> DesiredGrants:
     """Return the privileges of ``spec.grants``."""
     faults = []
     grants: set[Grant] = set()
@@ -39,7 +39,7 @@ def wanted_grants(ctx: Context) -> WantedGrants:
             grants.update(_grants(entry))
         else:
             faults.append(fault)
-    return WantedGrants(frozenset(grants), tuple(faults))
+    return DesiredGrants(frozenset(grants), tuple(faults))
 
 
 def _fault(path: str, entry: Entry) -> Fault | None:
@@ -74,7 +74,7 @@ def left_grants(ctx: Context) -> frozenset[Grant]:
 
     A role of a prepared database keeps its privileges there, because they may be its default ones.
     """
-    wanted = wanted_grants(ctx).grants
+    wanted = desired_grants(ctx).grants
     prepared = {
         (database.name, role.name) for database in prepared_databases(ctx).databases for role in roles_of(database)
     }
@@ -89,7 +89,7 @@ def kept_grants(ctx: Context, grant: Grant) -> frozenset[Grant]:
     """For a removed privilege on all tables, return the grants on single tables that are still listed."""
     if not grant.is_on_all:
         return frozenset()
-    return frozenset(wanted for wanted in wanted_grants(ctx).grants if replace(wanted, name=ALL_TABLES) == grant)
+    return frozenset(wanted for wanted in desired_grants(ctx).grants if replace(wanted, name=ALL_TABLES) == grant)
 
 
 def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:
@@ -98,6 +98,6 @@ def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:
     A new entry is included only after it is recorded, so that it can always be revoked later.
     """
     grants: dict[str, set[Grant]] = {}
-    for grant in (wanted_grants(ctx).grants & ctx.declared.grants) | left_grants(ctx):
+    for grant in (desired_grants(ctx).grants & ctx.declared.grants) | left_grants(ctx):
         grants.setdefault(grant.database, set()).add(grant)
     return {database: frozenset(found) for database, found in sorted(grants.items())}

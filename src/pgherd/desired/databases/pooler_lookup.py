@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pgherd.api.manifest.pooler import SCHEMA_CURE, UNUSABLE_SCHEMA, lookup_schema
+from pgherd.api.manifest.pooler import SCHEMA_FIX, UNUSABLE_SCHEMA, lookup_schema
 from pgherd.desired.context import Context
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.errors import Fault
@@ -35,14 +35,14 @@ is withheld, because a client could otherwise reuse an existing server connectio
 
 
 @dataclass(frozen=True)
-class WantedLookup:
+class DesiredLookup:
     """In every database: the function in ``schema``, for ``role``."""
 
     schema: str
     role: str
 
 
-def wanted_lookup(ctx: Context) -> WantedLookup | Fault | None:
+def desired_lookup(ctx: Context) -> DesiredLookup | Fault | None:
     """Return the function forevery database: None without a pooler, or a Fault if the schema name is unusable."""
     if not poolers(ctx):
         return None
@@ -52,5 +52,5 @@ def wanted_lookup(ctx: Context) -> WantedLookup | Fault | None:
     usable = lookup_schema(schema)
     if usable is None:
         path = "spec.connectionPooler.schema" if own else "option connection_pooler.connection_pooler_schema"
-        return Fault(path, UNUSABLE_SCHEMA, SCHEMA_CURE, schema)
-    return WantedLookup(usable, pooler_user(ctx))
+        return Fault(path, UNUSABLE_SCHEMA, SCHEMA_FIX, schema)
+    return DesiredLookup(usable, pooler_user(ctx))

@@ -26,7 +26,7 @@ ADMINISTRATOR = "admin"
 
 _DEFAULT_SCHEMA = "data"
 _LONGEST_NAME = 63
-_NAME_CURE = "use letters, digits and _, with a letter or _ first"
+_NAME_FIX = "use letters, digits and _, with a letter or _ first"
 
 
 @dataclass(frozen=True)
@@ -175,7 +175,7 @@ def _schemas(database: str, options: Section, taken: frozenset[str], faults: lis
 
 def _name_fault(path: str, name: str, meaning: str) -> Fault | None:
     if not DATABASE_NAME.fullmatch(name):
-        return Fault(path, f"is skipped: not {meaning}", _NAME_CURE)
+        return Fault(path, f"is skipped: not {meaning}", _NAME_FIX)
     if len(name) > _LONGEST_NAME:
         return Fault(path, f"is skipped: longer than {_LONGEST_NAME} characters", "choose a shorter name")
     return None

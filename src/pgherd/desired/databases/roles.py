@@ -27,13 +27,13 @@ from pgherd.facts.verifiers import MD5, SCRAM
 ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*")
 """Names that a manifest may give to a role (spec api 2.4)."""
 
-_NAME_CURE = "use lower-case letters, digits, '-' and '_', in segments that start and end with a letter or digit"
+_NAME_FIX = "use lower-case letters, digits, '-' and '_', in segments that start and end with a letter or digit"
 # PostgreSQL truncates longer names (NAMEDATALEN), so the role would never be found under its full name.
 _LONGEST_NAME = 63
 
 
 @dataclass(frozen=True, kw_only=True)
-class WantedRole:
+class DesiredRole:
     """Desired state of one role.
 
     ``flags`` never contains ``NOLOGIN``. ``password`` is None if the role has none or its Secret is unreadable
@@ -61,10 +61,10 @@ class WantedRole:
 
 
 @dataclass(frozen=True, kw_only=True)
-class WantedRoles:
+class DesiredRoles:
     """The desired roles by name, and the errors of skipped ones."""
 
-    roles: Mapping[str, WantedRole]
+    roles: Mapping[str, DesiredRole]
     faults: tuple[Fault, ...] = ()
     method: str = SCRAM
     """How passwords are stored: ``scram-sha-256`` or ``md5``."""
@@ -78,10 +78,10 @@ class WantedRoles:
         return frozenset({*self.roles, *groups, *others})
 
 
-def wanted_roles(ctx: Context) -> WantedRoles:
+def desired_roles(ctx: Context) -> DesiredRoles:
     """Return the desired roles. Invalid ones are skipped without affecting the others."""
     faults: list[Fault] = []
-    roles: dict[str, WantedRole] = {}
+    roles: dict[str, DesiredRole] = {}
     sources = (_manifest_roles(ctx, faults), _infrastructure_roles(ctx, faults), _team_roles(ctx), _system_roles(ctx))
     for role in chain(*sources, _prepared_roles(ctx), _pooler_roles(ctx), _stream_roles(ctx)):
         earlier = roles.get(role.name)
@@ -91,7 +91,7 @@ def wanted_roles(ctx: Context) -> WantedRoles:
     with_passwords = [
         with_password for role in roles.values() for with_password in _with_password(ctx, role, taken, faults)
     ]
-    return WantedRoles(
+    return DesiredRoles(
         roles={role.name: role for role in with_passwords}, faults=tuple(faults), method=_password_method(ctx)
     )
 
@@ -109,7 +109,7 @@ def normalised_flags(flags: Iterable[str]) -> frozenset[str]:
     return frozenset(upper - {"NOLOGIN"} if "NOLOGIN" in upper else upper | {"LOGIN"})
 
 
-def _manifest_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedRole]:
+def _manifest_roles(ctx: Context, faults: list[Fault]) -> Iterator[DesiredRole]:
     spec, teams = ctx.postgresql.spec, ctx.config.teams_api
     owners = set((spec.databases or {}).values())
     taken = reserved(ctx)
@@ -119,7 +119,7 @@ def _manifest_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedRole]:
         normalised = _checked(f"spec.users.{name}", name, flags, faults)
         if normalised is None:
             continue
-        yield WantedRole(
+        yield DesiredRole(
             name=name,
             origin=RoleOrigin.MANIFEST,
             flags=normalised,
@@ -128,14 +128,14 @@ def _manifest_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedRole]:
         )
 
 
-def _infrastructure_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedRole]:
+def _infrastructure_roles(ctx: Context, faults: list[Fault]) -> Iterator[DesiredRole]:
     taken = reserved(ctx)
     for name, role in sorted(ctx.infrastructure_roles.items()):
         if name in taken:
             continue  # pgherd.desired.advice reports this
         flags = _checked(f"infrastructure role {name}", name, role.flags, faults)
         if flags is not None:
-            yield WantedRole(
+            yield DesiredRole(
                 name=name,
                 origin=RoleOrigin.INFRASTRUCTURE,
                 flags=flags,
@@ -145,7 +145,7 @@ def _infrastructure_roles(ctx: Context, faults: list[Fault]) -> Iterator[WantedR
             )
 
 
-def _team_roles(ctx: Context) -> Iterator[WantedRole]:
+def _team_roles(ctx: Context) -> Iterator[DesiredRole]:
     """Yield the roles of team members, except for reserved names and names that PostgreSQL would truncate."""
     options, taken = ctx.config.teams_api, reserved(ctx)
     deprecated = options.enable_team_member_deprecation
@@ -153,7 +153,7 @@ def _team_roles(ctx: Context) -> Iterator[WantedRole]:
         if member.name in taken or "\0" in member.name or len(member.name.encode()) > _LONGEST_NAME:
             continue
         admin = options.team_admin_role if not member.superuser else ""
-        yield WantedRole(
+        yield DesiredRole(
             name=member.name,
             origin=RoleOrigin.TEAM,
             flags=frozenset({"LOGIN", "SUPERUSER"} if member.superuser else {"LOGIN"}),
@@ -166,7 +166,7 @@ def _team_roles(ctx: Context) -> Iterator[WantedRole]:
 def _checked(path: str, name: str, flags: Iterable[str], faults: list[Fault]) -> frozenset[str] | None:
     """The normalised flags of a role whose name and flags are right."""
     if not ROLE_NAME.fullmatch(name):
-        faults.append(Fault(path, "not a role name", _NAME_CURE))
+        faults.append(Fault(path, "not a role name", _NAME_FIX))
     elif len(name) > _LONGEST_NAME:
         faults.append(Fault(path, f"longer than {_LONGEST_NAME} characters", "choose a shorter name"))
     else:
@@ -177,20 +177,20 @@ def _checked(path: str, name: str, flags: Iterable[str], faults: list[Fault]) ->
     return None
 
 
-def _system_roles(ctx: Context) -> Iterator[WantedRole]:
+def _system_roles(ctx: Context) -> Iterator[DesiredRole]:
     """Yield the roles that Patroni creates. Only their passwords and essential flags are reconciled."""
     users = ctx.config.users
-    yield WantedRole(name=users.super_username, origin=RoleOrigin.SYSTEM, flags=frozenset({"SUPERUSER", "LOGIN"}))
-    yield WantedRole(
+    yield DesiredRole(name=users.super_username, origin=RoleOrigin.SYSTEM, flags=frozenset({"SUPERUSER", "LOGIN"}))
+    yield DesiredRole(
         name=users.replication_username, origin=RoleOrigin.SYSTEM, flags=frozenset({"REPLICATION", "LOGIN"})
     )
 
 
-def _prepared_roles(ctx: Context) -> Iterator[WantedRole]:
+def _prepared_roles(ctx: Context) -> Iterator[DesiredRole]:
     for database in prepared_databases(ctx).databases:
         for role in roles_of(database):
             owner_roles = tuple(ctx.config.users.additional_owner_roles) if role.owns else ()
-            yield WantedRole(
+            yield DesiredRole(
                 name=role.name,
                 origin=RoleOrigin.PREPARED,
                 flags=frozenset({"LOGIN"}) if role.login else frozenset(),
@@ -200,17 +200,19 @@ def _prepared_roles(ctx: Context) -> Iterator[WantedRole]:
             )
 
 
-def _pooler_roles(ctx: Context) -> Iterator[WantedRole]:
+def _pooler_roles(ctx: Context) -> Iterator[DesiredRole]:
     if poolers(ctx):
-        yield WantedRole(name=pooler_user(ctx), origin=RoleOrigin.POOLER, flags=frozenset({"LOGIN"}))
+        yield DesiredRole(name=pooler_user(ctx), origin=RoleOrigin.POOLER, flags=frozenset({"LOGIN"}))
 
 
-def _stream_roles(ctx: Context) -> Iterator[WantedRole]:
+def _stream_roles(ctx: Context) -> Iterator[DesiredRole]:
     if ctx.postgresql.spec.streams:
-        yield WantedRole(name=STREAM_ROLE, origin=RoleOrigin.STREAM, flags=frozenset({"REPLICATION", "LOGIN"}))
+        yield DesiredRole(name=STREAM_ROLE, origin=RoleOrigin.STREAM, flags=frozenset({"REPLICATION", "LOGIN"}))
 
 
-def _with_password(ctx: Context, role: WantedRole, taken: frozenset[str], faults: list[Fault]) -> Iterator[WantedRole]:
+def _with_password(
+    ctx: Context, role: DesiredRole, taken: frozenset[str], faults: list[Fault]
+) -> Iterator[DesiredRole]:
     """The role with the password of its Secret.
 
     After a rotation, the Secret names another role that inherits from this one. This role keeps its password, because
@@ -243,7 +245,7 @@ def _with_password(ctx: Context, role: WantedRole, taken: frozenset[str], faults
         in_place = following is not None and following.username == role.name
         yield replace(role, password=logins.pop(role.name, None), unused=in_place)
         for name, password in logins.items():
-            yield WantedRole(
+            yield DesiredRole(
                 name=name,
                 origin=role.origin,
                 flags=role.flags,

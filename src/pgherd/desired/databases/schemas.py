@@ -30,7 +30,7 @@ _WRITER = (
 
 
 @dataclass(frozen=True)
-class WantedSchema:
+class DesiredSchema:
     """``granted`` are (role, privilege)."""
 
     name: str
@@ -40,11 +40,11 @@ class WantedSchema:
 
 
 @dataclass(frozen=True)
-class WantedSchemas:
+class DesiredSchemas:
     """Desired schemas of one database. ``source`` is the field of the manifest that describes it."""
 
     source: str
-    schemas: tuple[WantedSchema, ...] = ()
+    schemas: tuple[DesiredSchema, ...] = ()
     defaults: Mapping[Creator, frozenset[DefaultPrivilege]] = field(default_factory=dict)
     extensions: tuple[tuple[str, str], ...] = ()
 
@@ -59,18 +59,18 @@ class WantedSchemas:
         return tuple(sorted({creator.role for creator in self.defaults}))
 
 
-def wanted_schemas(ctx: Context) -> Mapping[str, WantedSchemas]:
+def desired_schemas(ctx: Context) -> Mapping[str, DesiredSchemas]:
     """Return the desired schemas by database."""
     return {database.name: _schemas_of(ctx, database) for database in prepared_databases(ctx).databases}
 
 
-def _schemas_of(ctx: Context, database: PreparedDatabase) -> WantedSchemas:
+def _schemas_of(ctx: Context, database: PreparedDatabase) -> DesiredSchemas:
     defaults: dict[Creator, frozenset[DefaultPrivilege]] = {}
     for owner, schema, privileges in _defaults(database):
         for role in _logins(ctx, owner):
             creator = Creator(role, schema)
             defaults[creator] = defaults.get(creator, frozenset()) | privileges
-    return WantedSchemas(
+    return DesiredSchemas(
         source=database.source,
         schemas=tuple(_schema(database, schema) for schema in database.schemas),
         defaults=dict(sorted(defaults.items())),
@@ -84,14 +84,14 @@ def _logins(ctx: Context, owner: str) -> frozenset[str]:
     return frozenset({owner, credential.username} if credential is not None else {owner})
 
 
-def _schema(database: PreparedDatabase, schema: PreparedSchema) -> WantedSchema:
+def _schema(database: PreparedDatabase, schema: PreparedSchema) -> DesiredSchema:
     owner = database.owner_of(schema)
     role_sets = (database.roles, schema.roles) if schema.roles else (database.roles,)
     granted = {(role, "USAGE") for roles in role_sets for role in (roles.reader, roles.writer)}
     if schema.name == PUBLIC_SCHEMA:
         # This schema already exists and users rely on its ownership, so the owner role only gets privileges on it.
         granted |= {(owner, "CREATE"), (owner, "USAGE")}
-    return WantedSchema(schema.name, owner, frozenset(granted), f"{database.source}.schemas")
+    return DesiredSchema(schema.name, owner, frozenset(granted), f"{database.source}.schemas")
 
 
 def _defaults(database: PreparedDatabase) -> Iterator[tuple[str, str, frozenset[DefaultPrivilege]]]:

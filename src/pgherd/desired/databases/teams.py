@@ -31,10 +31,10 @@ def teams_of(config: OperatorConfiguration, owner: str, additional: AdditionalTe
     person counts, so superuser teams come first."""
     options, teams = config.teams_api, dict[str, bool]()
     if options.enable_postgres_team_crd and options.enable_postgres_team_crd_superusers:
-        teams.update(dict.fromkeys(_beyond(additional.superuser_teams, owner), True))
+        teams.update(dict.fromkeys(_reachable_teams(additional.superuser_teams, owner), True))
     teams.update(dict.fromkeys(options.postgres_superuser_teams, True))
     if options.enable_postgres_team_crd:
-        teams.update((team, False) for team in _beyond(additional.teams, owner) if team not in teams)
+        teams.update((team, False) for team in _reachable_teams(additional.teams, owner) if team not in teams)
     if owner:
         teams.setdefault(owner, bool(options.enable_team_superuser))
     return teams
@@ -51,7 +51,7 @@ def members_of(config: OperatorConfiguration, owner: str, teams: Teams) -> Itera
                 yield Member(name, team, superuser)
 
 
-def _beyond(teams: TeamMap, owner: str) -> list[str]:
+def _reachable_teams(teams: TeamMap, owner: str) -> list[str]:
     """Return the teams reachable from the owner, excluding the owner. Cycles are allowed."""
     reached, ahead = dict[str, None](), [owner]
     while ahead:

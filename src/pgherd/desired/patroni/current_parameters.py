@@ -14,7 +14,7 @@ from pgherd.facts.view import fields
 
 
 @dataclass(frozen=True)
-class Present:
+class CurrentParameters:
     """Parameter values as text. If Patroni's configuration is unknown, ``is_whole`` is false and only the pod
     template's values are included.
     """
@@ -27,9 +27,9 @@ class Present:
         return self.is_whole or name in LOCAL_PARAMETERS
 
 
-def present_parameters(observed: Observed) -> Present | None:
+def current_parameters(observed: Observed) -> CurrentParameters | None:
     """Return the parameters of the pods and Patroni, or None if the cluster does not exist yet."""
-    if not observed.is_made:
+    if not observed.is_created:
         return None
     patroni = observed.patroni
     dynamic = patroni.dynamic if isinstance(patroni, PatroniCluster) else {}
@@ -37,7 +37,7 @@ def present_parameters(observed: Observed) -> Present | None:
     parameters = ((dynamic.get("postgresql") or {}).get("parameters") or {}) if isinstance(dynamic, Mapping) else {}
     shared = {name: value for name, value in parameters.items() if name not in LOCAL_PARAMETERS}
     local = _local(_configuration(observed))
-    return Present({name: _text(value) for name, value in {**shared, **local}.items()}, is_whole)
+    return CurrentParameters({name: _text(value) for name, value in {**shared, **local}.items()}, is_whole)
 
 
 def _configuration(observed: Observed) -> str:

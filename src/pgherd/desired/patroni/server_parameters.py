@@ -123,7 +123,7 @@ _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
 _OWN_UNITS = {"max_wal_size": "MB", "min_wal_size": "MB", "shared_buffers": "8kB"}
 """Default units other than kB."""
-_CURES = {
+_FIXES = {
     SWITCH: "write on or off",
     SIZE: "write an amount as 64MB (kB, MB, GB, TB)",
     TIME: "write a time as 30s (ms, s, min, h, d)",
@@ -147,7 +147,7 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
     if _can_be_read(kind, value):
         return None
     meant = _meant(kind, value)
-    return Fault(path, f"is not {kind} and is ignored", f"write {meant}" if meant else _CURES[kind], shown(value))
+    return Fault(path, f"is not {kind} and is ignored", f"write {meant}" if meant else _FIXES[kind], shown(value))
 
 
 def amount(name: str, value: str) -> float | None:

@@ -45,7 +45,7 @@ _INITDB_FLAGS = frozenset({"data-checksums", "debug", "no-locale", "noclean", "n
 
 _INITDB_DEFAULTS = {"auth-host": "scram-sha-256", "auth-local": "trust"}
 
-_NOT_AT_FIRST = frozenset({"default_transaction_read_only"})
+_AFTER_BOOTSTRAP = frozenset({"default_transaction_read_only"})
 """Applied only after bootstrap, because Patroni creates the initial roles in ordinary transactions."""
 
 # The Zalando operator writes these five as escapes. Only byte equality with what it wrote needs that (spec objects
@@ -102,7 +102,7 @@ def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
         dcs |= {key: True for key in modes if getattr(patroni, key)}
         if (patroni.synchronous_node_count or 0) >= 1:
             dcs["synchronous_node_count"] = patroni.synchronous_node_count
-    parameters = {name: value for name, value in bootstrap_parameters(ctx).items() if name not in _NOT_AT_FIRST}
+    parameters = {name: value for name, value in bootstrap_parameters(ctx).items() if name not in _AFTER_BOOTSTRAP}
     dcs |= present({"postgresql": present({"parameters": parameters})})
     if patroni is not None:
         dcs |= present({"slots": sorted_slots(patroni.slots or {})})

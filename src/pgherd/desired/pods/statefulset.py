@@ -21,7 +21,7 @@ from pgherd.desired.pods.sidecars import sidecars, unique_mounts
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_volumes
 from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.temporary_clone import MADE_FOR
+from pgherd.facts.temporary_clone import CREATED_FOR
 
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
 
@@ -122,7 +122,7 @@ def _init_containers(ctx: Context) -> list[Manifest]:
 
 
 def _claim_template(ctx: Context) -> Manifest:
-    annotations = inherited_annotations(ctx) | ({MADE_FOR: ctx.uid} if ctx.is_look else {})
+    annotations = inherited_annotations(ctx) | ({CREATED_FOR: ctx.uid} if ctx.is_temporary_clone else {})
     metadata = {"name": "pgdata", "labels": full_labels(ctx), "annotations": annotations}
     return {"metadata": present(metadata), "spec": claim_spec(ctx)}
 

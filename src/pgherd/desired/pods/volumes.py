@@ -76,7 +76,7 @@ def pod_volumes(ctx: Context) -> PodVolumes:
             continue
         paths[path] = f"volume {name}"
         placements.append(placement)
-    placements += _writable_folders(ctx, placements)
+    placements += _writable_directories(ctx, placements)
     _refuse_ambiguous_names(ctx, placements)
     return PodVolumes(tuple(placements), tuple(skipped))
 
@@ -148,7 +148,7 @@ def _certificate_volumes(ctx: Context) -> list[Placement]:
     return [Placement(volumes[mount["name"]], mount) for mount in tls.mounts]
 
 
-def _writable_folders(ctx: Context, placements: Sequence[Placement]) -> Iterator[Placement]:
+def _writable_directories(ctx: Context, placements: Sequence[Placement]) -> Iterator[Placement]:
     """Where the image writes beside the data; the root file system of a restricted pod is read-only.
 
     ``/run`` holds passwords, so it is kept in memory. Directories that the manifest already mounts are skipped.

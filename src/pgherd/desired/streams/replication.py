@@ -35,11 +35,11 @@ PUBLISHED = frozenset({"insert", "update"})
 Tables = frozenset[tuple[str, str]]
 """(schema, table)"""
 
-WantedPublications = Mapping[str, Tables]
+DesiredPublications = Mapping[str, Tables]
 """Name → tables, of one database."""
 
 
-def wanted_publications(ctx: Context) -> Mapping[str, WantedPublications] | None:
+def desired_publications(ctx: Context) -> Mapping[str, DesiredPublications] | None:
     """Return publications by database. None if the CRD is missing, or if no streams, objects or slots remain."""
     streams = ctx.postgresql.spec.streams or ()
     if not ctx.event_streams_installed or not (streams or ctx.stream_names or ctx.stream_slots_left):

@@ -13,7 +13,7 @@ import json
 from typing import Any
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.grants import kept_grants, left_grants, wanted_grants
+from pgherd.desired.databases.grants import desired_grants, kept_grants, left_grants
 from pgherd.desired.databases.removal import DISABLE, KEEP, action, left, named_databases, named_roles, others_roles
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
@@ -55,7 +55,7 @@ def with_declared(observed: Observed, ctx: Context, manifest: Manifest) -> Manif
 
 def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
     previous, gone = ctx.declared, left(ctx)
-    grants = wanted_grants(ctx).grants
+    grants = desired_grants(ctx).grants
     databases = previous.databases | named_databases(ctx) if action(ctx, "databases") != KEEP else frozenset()
     roles = (previous.roles - others_roles(ctx)) | named_roles(ctx) if action(ctx, "roles") != KEEP else frozenset()
     closed = previous.closed | (gone.databases if action(ctx, "databases") == DISABLE else frozenset())

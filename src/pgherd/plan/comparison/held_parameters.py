@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.current_parameters import present_parameters
+from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, unusable_parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed
@@ -22,7 +22,7 @@ KEPT = "the cluster keeps its current value"
 def with_held_parameters(observed: Observed, ctx: Context) -> Context:
     """Return the context with each unusable parameter reset to its current value."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
-    present = present_parameters(observed)
+    present = current_parameters(observed)
     if not written or present is None:
         return ctx
     held = {

@@ -6,7 +6,7 @@ A stream's slot and its FabricEventStream are created after the publication, and
 from __future__ import annotations
 
 from pgherd.desired.context import Context
-from pgherd.desired.streams.replication import wanted_publications
+from pgherd.desired.streams.replication import desired_publications
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.observed import NOT_ASKED
@@ -27,14 +27,14 @@ def is_published(ctx: Context, catalogs: Catalogs | Unknown, database: str, name
 def in_order(ctx: Context, catalogs: Catalogs | Unknown, database: str, name: str) -> bool:
     """True if the publication and all of its tables exist."""
     contents = catalogs.contents.get(database) if isinstance(catalogs, Catalogs) else None
-    tables = (wanted_publications(ctx) or {}).get(database, {}).get(name, frozenset())
+    tables = (desired_publications(ctx) or {}).get(database, {}).get(name, frozenset())
     complete = not isinstance(contents, Contents) or tables.isdisjoint(contents.missing)
     return complete and is_published(ctx, catalogs, database, name)
 
 
 def leftovers(ctx: Context, catalogs: Catalogs | Unknown) -> frozenset[str] | Unknown:
     """Return the existing publications that no stream needs."""
-    publications = wanted_publications(ctx)
+    publications = desired_publications(ctx)
     if publications is None or catalogs is NOT_ASKED:
         return frozenset()
     if isinstance(catalogs, Unknown):

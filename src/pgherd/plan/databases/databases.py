@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.databases.databases import WantedDatabases, wanted_databases
-from pgherd.desired.databases.roles import WantedRoles
+from pgherd.desired.databases.databases import DesiredDatabases, desired_databases
+from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.facts.catalogs import Catalogs
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
@@ -16,7 +16,7 @@ from pgherd.plan.steps import Step
 def plan_databases(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the databases. Unreadable catalogs are reported by the roles concern."""
     roles = cluster.roles
-    databases = wanted_databases(cluster.context, roles)
+    databases = desired_databases(cluster.context, roles)
     for fault in databases.faults:
         shown = f" ({fault.value})" if fault.value else ""
         yield Blocked(fault.path, f"{fault.problem}{shown}; {fault.cure}")
@@ -24,7 +24,7 @@ def plan_databases(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield from database_changes(databases, roles, cluster.observed.catalogs)
 
 
-def database_changes(databases: WantedDatabases, roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
+def database_changes(databases: DesiredDatabases, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
     """Create missing databases and correct their owners."""
     for database in databases.databases:
         existing = catalogs.databases.get(database.name)

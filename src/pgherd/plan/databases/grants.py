@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.grants import compared_grants, kept_grants, left_grants, wanted_grants
+from pgherd.desired.databases.grants import compared_grants, desired_grants, kept_grants, left_grants
 from pgherd.desired.databases.removal import named_databases
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.declared import Grant, GrantFacts
@@ -34,7 +34,7 @@ RECHECK = 60.0
 def plan_grants(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the privileges. Unreadable catalogs are reported by the roles concern."""
     context, catalogs = cluster.context, cluster.observed.catalogs
-    for fault in wanted_grants(context).faults:
+    for fault in desired_grants(context).faults:
         yield Blocked(fault.path, f"{fault.problem}; {fault.cure}")
     if isinstance(catalogs, Catalogs):
         yield from grant_changes(context, catalogs, available_roles(cluster.roles, catalogs))

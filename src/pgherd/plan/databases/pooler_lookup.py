@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.databases import pooler_lookup
-from pgherd.desired.databases.pooler_lookup import WantedLookup, wanted_lookup
+from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import FunctionFacts, LookupFacts
@@ -21,7 +21,7 @@ from pgherd.plan.steps import Step
 
 def plan_pooler_lookup(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the lookup function. Unreadable catalogs are reported by the roles concern."""
-    lookup = wanted_lookup(cluster.context)
+    lookup = desired_lookup(cluster.context)
     if isinstance(lookup, Fault):
         yield Blocked(lookup.path, f"{lookup.problem} ({lookup.value}); {lookup.cure}")
     elif lookup is not None and isinstance(cluster.observed.catalogs, Catalogs):
@@ -33,7 +33,7 @@ def plan_pooler_lookup(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield from lookup_changes(lookup, cluster.observed.catalogs, role_comes=created)
 
 
-def lookup_changes(lookup: WantedLookup, catalogs: Catalogs, *, role_comes: bool = False) -> Iterator[Step | Blocked]:
+def lookup_changes(lookup: DesiredLookup, catalogs: Catalogs, *, role_comes: bool = False) -> Iterator[Step | Blocked]:
     """Install the function where needed. ``role_comes`` is true if this plan creates the pooler's missing role."""
     if lookup.role not in catalogs.roles and not role_comes:
         yield Blocked("the poolers' lookup function", f"role {lookup.role} does not exist yet", read_again=True)

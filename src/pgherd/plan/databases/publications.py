@@ -16,7 +16,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from pgherd.desired.streams.replication import PREFIX, PUBLISHED, WantedPublications, stream_slots, wanted_publications
+from pgherd.desired.streams.replication import (
+    PREFIX,
+    PUBLISHED,
+    DesiredPublications,
+    desired_publications,
+    stream_slots,
+)
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.unknown import Unknown
@@ -32,12 +38,14 @@ RECHECK = 60.0
 
 def plan_publications(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the publications. Unreadable catalogs are reported by the roles concern."""
-    publications = wanted_publications(cluster.context)
+    publications = desired_publications(cluster.context)
     if publications is not None and isinstance(cluster.observed.catalogs, Catalogs):
         yield from publication_changes(publications, cluster.observed.catalogs)
 
 
-def publication_changes(publications: Mapping[str, WantedPublications], catalogs: Catalogs) -> Iterator[Step | Blocked]:
+def publication_changes(
+    publications: Mapping[str, DesiredPublications], catalogs: Catalogs
+) -> Iterator[Step | Blocked]:
     """A stream for a database that does not exist waits for it."""
     for database in sorted({*publications, *catalogs.contents}):
         contents = catalogs.contents.get(database)
@@ -75,7 +83,7 @@ def in_time(cluster: Cluster, patch: Mapping[str, Any], effective: Mapping[str, 
     return {**settings, "slots": slots} if slots else settings
 
 
-def _changes(database: str, publications: WantedPublications, contents: Contents) -> Iterator[Step | Blocked]:
+def _changes(database: str, publications: DesiredPublications, contents: Contents) -> Iterator[Step | Blocked]:
     for name, tables in sorted(publications.items()):
         existing = contents.publications.get(name)
         listed = tuple(sorted(tables))

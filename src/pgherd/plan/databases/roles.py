@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.databases.roles import WantedRole, WantedRoles
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, RoleFacts, setting_values
 from pgherd.facts.observed import NOT_ASKED
@@ -65,17 +65,17 @@ def plan_roles(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield Wait(reason=f"roles and databases cannot be read: {catalogs.reason}", seconds=RECHECK)
 
 
-def _is_pod_login(roles: WantedRoles, item: Step | Blocked) -> bool:
+def _is_pod_login(roles: DesiredRoles, item: Step | Blocked) -> bool:
     return isinstance(item, AlterRole) and roles.roles[item.role].origin is RoleOrigin.SYSTEM
 
 
-def available_roles(roles: WantedRoles, catalogs: Catalogs) -> frozenset[str]:
+def available_roles(roles: DesiredRoles, catalogs: Catalogs) -> frozenset[str]:
     """The roles that exist, and those that this plan creates."""
     created = {role.name for role in roles.roles.values() if not (role.waits_for_secret or role.waits_for_password)}
     return frozenset(catalogs.roles) | created
 
 
-def role_changes(roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
+def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
     """Yield the steps that turn the existing roles into the desired ones."""
     present = []
     for role in roles.roles.values():
@@ -107,7 +107,7 @@ def role_changes(roles: WantedRoles, catalogs: Catalogs) -> Iterator[Step | Bloc
         yield from _settings(role, catalogs)
 
 
-def _alter(role: WantedRole, existing: RoleFacts, method: str) -> Iterator[Step]:
+def _alter(role: DesiredRole, existing: RoleFacts, method: str) -> Iterator[Step]:
     missing = sorted(flag for flag in role.flags if not _has(existing, flag))
     outdated = _password_problem(role, existing, method)
     if missing or outdated:
@@ -125,7 +125,7 @@ def _has(existing: RoleFacts, flag: str) -> bool:
     return flag in existing.flags if not flag.startswith("NO") else flag.removeprefix("NO") not in existing.flags
 
 
-def _password_problem(role: WantedRole, existing: RoleFacts, method: str) -> str:
+def _password_problem(role: DesiredRole, existing: RoleFacts, method: str) -> str:
     """Why the stored password must be replaced; empty when it is right."""
     if role.password is None:
         return ""
@@ -138,7 +138,7 @@ def _password_problem(role: WantedRole, existing: RoleFacts, method: str) -> str
     return ""
 
 
-def _memberships(role: WantedRole, catalogs: Catalogs, available: frozenset[str]) -> Iterator[Step | Blocked]:
+def _memberships(role: DesiredRole, catalogs: Catalogs, available: frozenset[str]) -> Iterator[Step | Blocked]:
     existing = catalogs.roles.get(role.name)
     for group in role.member_of:
         if existing is not None and existing.is_member_of(group):
@@ -162,7 +162,7 @@ def _memberships(role: WantedRole, catalogs: Catalogs, available: frozenset[str]
         yield GrantMembership(reason=_membership_reason(role, group), role=role.name, group=group)
 
 
-def _membership_reason(role: WantedRole, group: str) -> str:
+def _membership_reason(role: DesiredRole, group: str) -> str:
     if role.like:
         return f"it is the rotated login of {group}"
     if role.origin in (RoleOrigin.INFRASTRUCTURE, RoleOrigin.PREPARED):
@@ -170,7 +170,7 @@ def _membership_reason(role: WantedRole, group: str) -> str:
     return f"{role.name} owns a database, and additional_owner_roles names {group}"
 
 
-def _administrator(role: WantedRole, catalogs: Catalogs, available: frozenset[str]) -> Iterator[Step | Blocked]:
+def _administrator(role: DesiredRole, catalogs: Catalogs, available: frozenset[str]) -> Iterator[Step | Blocked]:
     if not role.admin or role.admin in (role.name, *role.member_of):
         return
     existing, admin = catalogs.roles.get(role.name), catalogs.roles.get(role.admin)
@@ -194,7 +194,7 @@ def _administrator(role: WantedRole, catalogs: Catalogs, available: frozenset[st
     )
 
 
-def _settings(role: WantedRole, catalogs: Catalogs) -> Iterator[Step]:
+def _settings(role: DesiredRole, catalogs: Catalogs) -> Iterator[Step]:
     existing, model = catalogs.roles.get(role.name), catalogs.roles.get(role.like)
     current = existing.settings if existing is not None else {}
     # A rotated login starts with a copy of its role's settings. Later changes are not copied.

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pgherd.desired.databases.schemas import PUBLIC_SCHEMA, WantedSchema, WantedSchemas, wanted_schemas
+from pgherd.desired.databases.schemas import PUBLIC_SCHEMA, DesiredSchema, DesiredSchemas, desired_schemas
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.schemas import ExtensionFacts, SchemaFacts, Schemas
@@ -42,11 +42,11 @@ def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
     catalogs = cluster.observed.catalogs
     if isinstance(catalogs, Catalogs):
         roles = available_roles(cluster.roles, catalogs)
-        yield from schema_changes(wanted_schemas(cluster.context), catalogs, roles)
+        yield from schema_changes(desired_schemas(cluster.context), catalogs, roles)
 
 
 def schema_changes(
-    desired: Mapping[str, WantedSchemas], catalogs: Catalogs, roles: frozenset[str]
+    desired: Mapping[str, DesiredSchemas], catalogs: Catalogs, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
     """Yield the steps for each database. ``roles`` are the roles that exist or that this plan creates."""
     for database, schemas in sorted(desired.items()):
@@ -60,7 +60,7 @@ def schema_changes(
 
 
 def _changes(
-    database: str, desired: WantedSchemas, existing: Schemas, roles: frozenset[str]
+    database: str, desired: DesiredSchemas, existing: Schemas, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
     for schema in desired.schemas:
         yield from _schema(database, schema, existing.schemas.get(schema.name), roles)
@@ -86,7 +86,7 @@ def _changes(
 
 
 def _schema(
-    database: str, desired: WantedSchema, existing: SchemaFacts | None, roles: frozenset[str]
+    database: str, desired: DesiredSchema, existing: SchemaFacts | None, roles: frozenset[str]
 ) -> Iterator[Step | Blocked]:
     if desired.owner not in roles:
         return

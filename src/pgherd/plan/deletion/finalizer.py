@@ -17,13 +17,13 @@ def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
         return
     present = resource.metadata.finalizers
     # A temporary clone is deleted unattended and must leave nothing behind.
-    is_look = UNTIL in resource.metadata.annotations
-    is_enabled = bool(cluster.config.kubernetes.enable_finalizers) or is_look
+    is_temporary_clone = UNTIL in resource.metadata.annotations
+    is_enabled = bool(cluster.config.kubernetes.enable_finalizers) or is_temporary_clone
     if is_enabled == (FINALIZER in present):
         return
     yield PatchObject(
         reason="temporary clone, deleted when it expires"
-        if is_look
+        if is_temporary_clone
         else f"enable_finalizers is {'on' if is_enabled else 'off'}",
         kind="postgresql",
         namespace=cluster.observed.key.namespace,

@@ -64,7 +64,7 @@ class Group:
 
 def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]:
     """Yield the groups in deletion order. A temporary clone is always deleted completely."""
-    kubernetes, everything = config.kubernetes, observed.is_look
+    kubernetes, everything = config.kubernetes, observed.is_temporary_clone
     yield Group(("FabricEventStream", "PostgresOperation"))
     yield Group(("CronJob",))
     yield Group(("StatefulSet",), orphan=True)
@@ -84,7 +84,7 @@ def protection(observed: Observed, config: OperatorConfiguration, today: str) ->
     ``today`` is the date in UTC, ``YYYY-MM-DD``.
     """
     resource = observed.resource
-    if observed.is_look:
+    if observed.is_temporary_clone:
         return None
     return unconfirmed(observed.key.name, resource.metadata.annotations if resource else {}, config, today)
 

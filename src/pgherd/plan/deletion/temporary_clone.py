@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.temporary_clone import UNTIL, end_of
+from pgherd.facts.temporary_clone import UNTIL, expiry_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
@@ -21,9 +21,9 @@ def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     observed, resource = cluster.observed, cluster.observed.resource
     if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:
         return
-    subject, until = "deletion of the temporary clone", end_of(resource.metadata.annotations)
+    subject, until = "deletion of the temporary clone", expiry_of(resource.metadata.annotations)
     # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
-    if not observed.is_look or (observed.instances and not observed.claims):
+    if not observed.is_temporary_clone or (observed.instances and not observed.claims):
         doubt = "its volumes were not created for a temporary clone, or cannot be read"
         yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}")
     elif until is None:

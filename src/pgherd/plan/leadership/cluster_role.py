@@ -97,7 +97,7 @@ def _promotion(cluster: Cluster, change: RoleChange) -> str:
         if not leader.status.streams:
             return ""
         return f"{name} still sends WAL and may still accept writes ({source.reason}). Stop it; {anyway}"
-    if source.takes_writes:
+    if source.accepts_writes:
         return f"{name} accepts writes, so the clusters would diverge. Stop it, or make it a standby; {anyway}"
     return f"{source.ahead} bytes of WAL have not arrived from {name}" if source.ahead > 0 else ""
 
@@ -113,7 +113,7 @@ def _demotion(cluster: Cluster, change: RoleChange) -> str:
         return f"cannot verify that {name} replicates from this cluster ({source.reason})"
     if not source.same_data:
         return f"{name} has the data of another cluster. Delete this cluster and recreate it as a standby"
-    if source.takes_writes:
+    if source.accepts_writes:
         return (
             f"{name} also accepts writes, so this cluster's writes since they diverged would be lost. "
             f"pgherd demote {cluster.observed.key.name} --force discards them"

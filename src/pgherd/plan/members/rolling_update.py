@@ -138,7 +138,7 @@ def _unsafe(cluster: Cluster, others: list[Instance], desired: int) -> str:
     leader, patroni = observed.leader, observed.patroni
     if not isinstance(patroni, PatroniCluster) or leader is None or leader.member is None:
         return "the cluster has no leader"
-    if not leader.leads_for_sure:
+    if not leader.is_confirmed_leader:
         return f"the leader {leader.name} does not answer"
     limit = maximum_lag(patroni.dynamic)
     for member in others:

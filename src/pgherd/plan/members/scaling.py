@@ -104,7 +104,7 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     elif not leader.is_healthy:
         yield Blocked(subject, f"the leader {leader.name} is not healthy")
         yield Wait(reason="the leader is not healthy", seconds=RECHECK)
-    elif not leader.leads_for_sure:
+    elif not leader.is_confirmed_leader:
         yield Blocked(subject, f"the leader {leader.name} does not answer", seconds=RECHECK)
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)

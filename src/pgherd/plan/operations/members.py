@@ -92,7 +92,7 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if instance is None:
         return failed(f"there is no member {name or '(arguments.member is empty)'}")
     begun, leader = operation.step("copy"), cluster.observed.leader
-    can_copy = leader is not None and leader.leads_for_sure
+    can_copy = leader is not None and leader.is_confirmed_leader
     if begun is not None:
         restarted = instance.started_at not in ("", begun.before.get("started"))
         if restarted and instance.is_healthy and instance.streams:

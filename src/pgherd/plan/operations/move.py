@@ -93,7 +93,7 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
     if observed.named.missing:
         return f"no new pod would start: {observed.named.missing}"
     leader, patroni = observed.leader, observed.patroni
-    if isinstance(patroni, Unknown) or leader is None or leader.member is None or not leader.leads_for_sure:
+    if isinstance(patroni, Unknown) or leader is None or leader.member is None or not leader.is_confirmed_leader:
         return "there is no healthy leader to copy from"
     if len(observed.instances) < replica_count(cluster.context):
         return "a member is being created and has no data yet"

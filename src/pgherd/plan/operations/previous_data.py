@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import former_data
+from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.steps import ForgetFormerData
 
@@ -13,7 +13,7 @@ from pgherd.plan.operations.steps import ForgetFormerData
 def rollback_hint(cluster: Cluster) -> str:
     """Describe how an upgrade can be rolled back."""
     for instance in cluster.observed.instances:
-        if (previous := former_data(instance)) is not None:
+        if (previous := previous_data(instance)) is not None:
             return (
                 f"{instance.name} keeps the data of PostgreSQL {previous.version}: pgherd upgrade "
                 f"{cluster.observed.key.name} --back rolls back to it, --confirm deletes it"
@@ -27,7 +27,7 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
     ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
     """
     for instance in cluster.observed.instances:
-        previous = former_data(instance)
+        previous = previous_data(instance)
         if previous is not None and not (newer_only and _is_older(cluster, previous.version)):
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
@@ -37,7 +37,7 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
 def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFormerData]:
     """Delete the previous data on all running members."""
     for instance in cluster.observed.instances:
-        if instance.running and (previous := former_data(instance)) is not None:
+        if instance.running and (previous := previous_data(instance)) is not None:
             yield ForgetFormerData(
                 reason=f"requested by PostgresOperation {operation.metadata.name}",
                 namespace=cluster.observed.key.namespace,

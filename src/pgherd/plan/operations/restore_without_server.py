@@ -11,7 +11,7 @@ from datetime import timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import former_data, upgrade_report
+from pgherd.facts.upgrades import previous_data, upgrade_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import ACKNOWLEDGED_WITHIN, ASKED_AGAIN_AFTER, FIRST, age, report_on, said, silence
 from pgherd.plan.operations.progress import Progress, failed, running, succeeded
@@ -77,7 +77,7 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
     if (leader := cluster.observed.leader) is not None and leader.is_healthy:
         fix = f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
         return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {fix}")
-    previous = former_data(member) if member is not None else None
+    previous = previous_data(member) if member is not None else None
     if previous is None:
         return running(report.message)
     before = {**begun.before, "version": previous.version, "identifier": previous.identifier}
@@ -88,7 +88,7 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
 def _take_over(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
     """Switch to the restored data. The member reports it as its previous data until the swap is done."""
     member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
-    previous = next((former_data(one) for one in cluster.observed.instances if one.name == member), None)
+    previous = next((previous_data(one) for one in cluster.observed.instances if one.name == member), None)
     if previous is not None and previous.identifier == identifier:
         again = name_data(cluster, operation, taking.before["version"], identifier)
         return running(f"{member} is switching to the restored data", None, again)

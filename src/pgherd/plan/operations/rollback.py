@@ -13,7 +13,7 @@ from __future__ import annotations
 from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import FormerData, former_data
+from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.cutover import exchange
 from pgherd.plan.operations.pod_job import report_on
@@ -83,8 +83,8 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
 
 
-def _keeper(cluster: Cluster) -> tuple[Instance, FormerData] | None:
-    pairs = ((instance, former_data(instance)) for instance in cluster.observed.instances)
+def _keeper(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
+    pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
     kept = [(instance, previous) for instance, previous in pairs if previous is not None]
     return min(kept, key=lambda pair: pair[1].spare == "true", default=None)
 

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import former_data
+from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import (
     only_checks,
@@ -69,7 +69,7 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     """Confirm an upgrade when its rollback period has expired. A restore is confirmed only by the user."""
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
-    previous = filter(None, map(former_data, cluster.observed.instances))
+    previous = filter(None, map(previous_data, cluster.observed.instances))
     kept = any(data.version != cluster.context.server_version for data in previous)
     if not kept or not upgraded or operations is None:
         return

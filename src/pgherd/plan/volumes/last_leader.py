@@ -36,7 +36,7 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
     is marked too, but cannot switch over.
     """
     leader, patroni = observed.leader, observed.patroni
-    if config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_look:
+    if config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_temporary_clone:
         return
     if leader is None or not (leader.is_healthy or leader.refuses_writes):
         return

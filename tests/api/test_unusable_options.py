@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from pgherd.api import default_configuration, overridden
-from pgherd.api.configuration.checks import unworkable_options
+from pgherd.api.configuration.checks import unusable_options
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 
 
 def test_the_defaults_work() -> None:
-    assert unworkable_options(default_configuration()) == []
+    assert unusable_options(default_configuration()) == []
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def test_the_defaults_work() -> None:
     ids=str,
 )
 def test_what_no_cluster_can_work_with(option: str, value: Any, words: str) -> None:
-    found = unworkable_options(overridden(default_configuration(), {option: value}))
+    found = unusable_options(overridden(default_configuration(), {option: value}))
     assert [fault.path for fault in found] == ([option] if words else [])
     assert all(words in str(fault) for fault in found)
 
