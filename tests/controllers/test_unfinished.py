@@ -43,7 +43,7 @@ def test_what_another_look_is_needed_for(
 def test_an_upgrade_that_waits_for_a_person_is_done_with() -> None:
     """Programs that wait for the answer "idle" would wait for that person, too."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
-    said = "acid-demo-1 keeps previous data. Cure: pgherd upgrade acid-demo --confirm, or --back"
+    said = "acid-demo-1 keeps previous data. To fix: pgherd upgrade acid-demo --confirm, or --back"
     wish = operation("Upgrade", "upgrade", status={"phase": "Pending", "message": said}, to="18")
     versions = {name: {"postgresql": {"version": number}} for name, number in (("spec", "18"), ("was", "17"))}
     seen = make_cluster([LEADER, REPLICA.but(annotations=kept)], extra=[wish], **versions)
