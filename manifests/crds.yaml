@@ -1734,7 +1734,7 @@ spec:
                     items:
                       type: string
                     description: Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all
-                      +<pam_role_name> all pam` if people log in through the Teams API.
+                      +<pam_role_name> all pam` if users log in through the Teams API.
                   retry_timeout:
                     type: integer
                     format: int32
@@ -2565,7 +2565,7 @@ spec:
                 items:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                description: Complete Kubernetes containers forevery database pod, with name and image. On equal names the
+                description: Complete Kubernetes containers for every database pod, with name and image. On equal names the
                   manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap;
                   `enable_sidecars` does not affect it.
               min_instances:
@@ -2673,7 +2673,7 @@ spec:
                       one. Its name is `pod_service_account_name` in any case.'
                   pod_service_account_role_binding_definition:
                     type: string
-                    description: 'YAML or JSON of the RoleBinding to create beside the service account; it is not updated
+                    description: 'YAML or JSON of the RoleBinding to create next to the service account; it is not updated
                       later. Empty: binds the account to a ClusterRole of the same name.'
                   pod_terminate_grace_period:
                     type: string
@@ -2930,8 +2930,8 @@ spec:
                         template:
                           type: boolean
                           description: 'Treat the keys as numbered prefixes: `user1`, `password1`, `inrole1`, `user2` …'
-                    description: 'Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
-                      `key:value` pairs with commas between.'
+                    description: 'Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret,
+                      as `key:value` pairs with commas between.'
                   pod_role_label:
                     type: string
                     description: Label that Patroni keeps on pods with the role (`master`/`replica`); also set on services,
@@ -3827,10 +3827,10 @@ spec:
                 type: string
                 format: date-time
                 description: Time at which the operation started.
-              Time at which the operation finished.:
+              completionTime:
                 type: string
                 format: date-time
-                description: When it ended.
+                description: Time at which the operation finished.
               steps:
                 type: array
                 description: Steps in the order in which they started.

@@ -10,7 +10,8 @@ import pytest
 from api.scripts import script
 from desired.schemas import schema_errors
 from pgherd.api import KUBERNETES_VERSIONS
-from pgherd.api.crd import crds
+from pgherd.api.crd import crds, postgres_operation_crd
+from pgherd.facts.operations import OperationStatus, OperationStep
 
 
 @pytest.mark.parametrize("version", KUBERNETES_VERSIONS)
@@ -36,3 +37,11 @@ def test_small_enough_for_client_side_apply(crd: dict[str, Any]) -> None:
 def test_packed_definitions_are_up_to_date() -> None:
     module = script("kubernetes_definitions")
     assert module.packed() == module.TARGET.read_text(), "run hack/kubernetes_definitions.py"
+
+
+def test_operation_status_declares_every_field_that_the_operator_writes() -> None:
+    """The API server silently prunes undeclared fields."""
+    schema = postgres_operation_crd()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    status = schema["properties"]["status"]["properties"]
+    assert set(status) == set(OperationStatus.__struct_encode_fields__)
+    assert set(status["steps"]["items"]["properties"]) == set(OperationStep.__struct_encode_fields__)

@@ -168,7 +168,7 @@ spec:
                 items:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                description: Complete Kubernetes containers forevery database pod, with name and image. On equal names the
+                description: Complete Kubernetes containers for every database pod, with name and image. On equal names the
                   manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap;
                   `enable_sidecars` does not affect it.
               min_instances:
@@ -276,7 +276,7 @@ spec:
                       one. Its name is `pod_service_account_name` in any case.'
                   pod_service_account_role_binding_definition:
                     type: string
-                    description: 'YAML or JSON of the RoleBinding to create beside the service account; it is not updated
+                    description: 'YAML or JSON of the RoleBinding to create next to the service account; it is not updated
                       later. Empty: binds the account to a ClusterRole of the same name.'
                   pod_terminate_grace_period:
                     type: string
@@ -533,8 +533,8 @@ spec:
                         template:
                           type: boolean
                           description: 'Treat the keys as numbered prefixes: `user1`, `password1`, `inrole1`, `user2` …'
-                    description: 'Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
-                      `key:value` pairs with commas between.'
+                    description: 'Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret,
+                      as `key:value` pairs with commas between.'
                   pod_role_label:
                     type: string
                     description: Label that Patroni keeps on pods with the role (`master`/`replica`); also set on services,

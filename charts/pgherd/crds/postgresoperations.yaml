@@ -104,10 +104,10 @@ spec:
                 type: string
                 format: date-time
                 description: Time at which the operation started.
-              Time at which the operation finished.:
+              completionTime:
                 type: string
                 format: date-time
-                description: When it ended.
+                description: Time at which the operation finished.
               steps:
                 type: array
                 description: Steps in the order in which they started.

@@ -1734,7 +1734,7 @@ spec:
                     items:
                       type: string
                     description: Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all
-                      +<pam_role_name> all pam` if people log in through the Teams API.
+                      +<pam_role_name> all pam` if users log in through the Teams API.
                   retry_timeout:
                     type: integer
                     format: int32

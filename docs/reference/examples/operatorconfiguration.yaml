@@ -77,7 +77,7 @@ configuration:
   # Deprecated, use `sidecars`. Sidecar name to image, in every database pod, with the default
   # resources.
   sidecar_docker_images: {"example": "example"}
-  # Complete Kubernetes containers forevery database pod, with name and image. On equal names the
+  # Complete Kubernetes containers for every database pod, with name and image. On equal names the
   # manifest wins, then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a
   # ConfigMap; `enable_sidecars` does not affect it.
   sidecars: []
@@ -136,7 +136,7 @@ configuration:
     # YAML or JSON of the ServiceAccount to create; its namespace is ignored. Empty: a minimal one.
     # Its name is `pod_service_account_name` in any case.
     pod_service_account_definition: ""
-    # YAML or JSON of the RoleBinding to create beside the service account; it is not updated later.
+    # YAML or JSON of the RoleBinding to create next to the service account; it is not updated later.
     # Empty: binds the account to a ClusterRole of the same name.
     pod_service_account_role_binding_definition: ""
     # terminationGracePeriodSeconds of database, pooler and backup pods.
@@ -212,7 +212,7 @@ configuration:
     # Deprecated, use `infrastructure_roles_secrets`. Secret with the keys `user1`, `password1`,
     # `inrole1`, `user2` and so on. Without namespace: the one of the operator.
     infrastructure_roles_secret_name: "example"
-    # Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as
+    # Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret, as
     # `key:value` pairs with commas between.
     infrastructure_roles_secrets:
     -

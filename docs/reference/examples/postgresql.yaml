@@ -232,7 +232,7 @@ spec:
     # Maximum replica lag of a failover candidate, in bytes. 0 counts as absent.
     maximum_lag_on_failover: 1
     # Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all
-    # +<pam_role_name> all pam` if people log in through the Teams API.
+    # +<pam_role_name> all pam` if users log in through the Teams API.
     pg_hba: ["example"]
     # Seconds to retry Kubernetes and PostgreSQL operations. 0 counts as absent.
     retry_timeout: 1

@@ -58,7 +58,7 @@ class ConditionType(StrEnum):
     BACKUP_PROVED = "BackupProved"
     """A base backup was restored and verified, and no later verification failed."""
     DUMPED = "Dumped"
-    """The last logical backup was made. Only clusters with ``enableLogicalBackup`` have it."""
+    """The last logical backup succeeded. Only clusters with ``enableLogicalBackup`` have it."""
 
 
 class Reason(StrEnum):
@@ -170,7 +170,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.RESTORABLE: "the message gives the earliest point in time that can be restored",
         Reason.NO_BACKUP: "the first base backup is not finished",
         Reason.BACKUP_FAILED: "the last base backup failed",
-        Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so no base backup is made",
+        Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so no base backup is taken",
         Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.BACKUP_PROVED: {

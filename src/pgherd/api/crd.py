@@ -1,6 +1,6 @@
 """The CustomResourceDefinitions, generated from the models.
 
-They are structural, carry a description forevery field, and accept what the Zalando operator's accept, except for the
+They are structural, carry a description for every field, and accept what the Zalando operator's accept, except for the
 differences listed in :mod:`pgherd.api.reference.differences`.
 
 There are deliberately no CEL rules. A rule that is stricter than the Zalando operator's schema would refuse every write
@@ -146,13 +146,13 @@ def postgres_team_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
 def postgres_operation_crd() -> dict[str, Any]:
     """``postgresoperations.pgherd.io``. It has no category, so ``kubectl get all`` does not list it."""
     version = f"{operation.GROUP}/{operation.VERSION}"
-    text, moment = {"type": "string"}, {"type": "string", "format": "date-time"}
+    text, timestamp = {"type": "string"}, {"type": "string", "format": "date-time"}
     step = {
         "name": {**text, "description": "Name of the step."},
         "state": {**text, "description": "Running, Succeeded or Failed."},
         "message": {**text, "description": "Details of the result, if any."},
-        "startTime": {**moment, "description": "Time at which the step started."},
-        "completionTime": {**moment, "description": "Time at which the step finished."},
+        "startTime": {**timestamp, "description": "Time at which the step started."},
+        "completionTime": {**timestamp, "description": "Time at which the step finished."},
         "before": {
             "type": "object",
             "description": "State before the step. The step is complete once this state has changed.",
@@ -165,8 +165,8 @@ def postgres_operation_crd() -> dict[str, Any]:
         "properties": {
             "phase": {**text, "description": "Pending, Running, Succeeded or Failed."},
             "message": {**text, "description": "Progress or result."},
-            "startTime": {**moment, "description": "Time at which the operation started."},
-            "Time at which the operation finished.": {**moment, "description": "When it ended."},
+            "startTime": {**timestamp, "description": "Time at which the operation started."},
+            "completionTime": {**timestamp, "description": "Time at which the operation finished."},
             "steps": {
                 "type": "array",
                 "description": "Steps in the order in which they started.",

@@ -24,22 +24,22 @@ _WINDOW = re.compile(r" *(?:(Mon|Tue|Wed|Thu|Fri|Sat|Sun):)?(\d{1,2}):(\d{1,2})-
 
 @dataclass(frozen=True)
 class Window:
-    """``day`` is 0 for Monday, None forevery day; ``start`` and ``end`` are minutes after midnight UTC."""
+    """``day`` is 0 for Monday, None for every day; ``start`` and ``end`` are minutes after midnight UTC."""
 
     day: int | None
     start: int
     end: int
 
-    def contains(self, moment: datetime) -> bool:
+    def contains(self, when: datetime) -> bool:
         """True if the UTC time is inside the window, which includes its whole last minute."""
-        minute = moment.hour * 60 + moment.minute
-        return (self.day is None or self.day == moment.weekday()) and self.start <= minute <= self.end
+        minute = when.hour * 60 + when.minute
+        return (self.day is None or self.day == when.weekday()) and self.start <= minute <= self.end
 
-    def next_start(self, moment: datetime) -> datetime:
-        """The first start of this window that is not before ``moment``."""
-        first = moment.replace(hour=self.start // 60, minute=self.start % 60, second=0, microsecond=0)
+    def next_start(self, when: datetime) -> datetime:
+        """The first start of this window that is not before ``when``."""
+        first = when.replace(hour=self.start // 60, minute=self.start % 60, second=0, microsecond=0)
         starts = (first + timedelta(days=days) for days in range(9))
-        return next(start for start in starts if start >= moment and self.day in (None, start.weekday()))
+        return next(start for start in starts if start >= when and self.day in (None, start.weekday()))
 
     def __str__(self) -> str:
         clock = f"{self.start // 60:02d}:{self.start % 60:02d}-{self.end // 60:02d}:{self.end % 60:02d}"
@@ -63,20 +63,20 @@ def parse_window(text: str) -> Window:
     return Window(DAYS.index(match[1]) if match[1] else None, start, end)
 
 
-def is_open(windows: Sequence[Window], moment: datetime) -> bool:
+def is_open(windows: Sequence[Window], when: datetime) -> bool:
     """True if any window contains the time; no windows at all means always open."""
-    return not windows or any(window.contains(moment) for window in windows)
+    return not windows or any(window.contains(when) for window in windows)
 
 
-def next_opening(windows: Sequence[Window], moment: datetime) -> datetime:
+def next_opening(windows: Sequence[Window], when: datetime) -> datetime:
     """The time itself while a window is open, else the earliest next start."""
-    return moment if is_open(windows, moment) else min(window.next_start(moment) for window in windows)
+    return when if is_open(windows, when) else min(window.next_start(when) for window in windows)
 
 
 def read_opening(annotation: str) -> datetime | None:
     """The time that :data:`OPEN_UNTIL` names, in UTC; None when it cannot be read, or has no time zone."""
     try:
-        moment = datetime.fromisoformat(annotation)
+        when = datetime.fromisoformat(annotation)
     except ValueError:
         return None
-    return moment.astimezone(UTC) if moment.tzinfo is not None else None
+    return when.astimezone(UTC) if when.tzinfo is not None else None

@@ -37,7 +37,7 @@ def desired_children(ctx: Context) -> tuple[Manifest, ...]:
         *_some(desired_master_endpoints(ctx)),
         desired_service(ctx, ServiceRole.MASTER),
         desired_service(ctx, ServiceRole.REPLICA),
-        *(desired_role_secret(ctx, wanted) for wanted in role_secrets(ctx)),
+        *(desired_role_secret(ctx, desired) for desired in role_secrets(ctx)),
         desired_primary_budget(ctx),
         desired_critical_budget(ctx),
         *((desired_network_policy(ctx),) if ctx.config.kubernetes.enable_network_policies else ()),

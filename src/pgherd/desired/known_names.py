@@ -30,7 +30,7 @@ def known_names(ctx: Context) -> Mapping[str, tuple[str, ...]]:
     services = tuple(service_name(ctx, role) for role in ServiceRole)
     poolers = tuple(pooler_name(ctx, role) for role in ServiceRole)
     patroni = tuple(f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES)
-    secrets = [wanted.name for wanted in role_secrets(ctx) if wanted.namespace == ctx.namespace]
+    secrets = [desired.name for desired in role_secrets(ctx) if desired.namespace == ctx.namespace]
     secrets.append(secret_name(ctx, pooler_user(ctx)))
     return {
         "StatefulSet": (ctx.name,),

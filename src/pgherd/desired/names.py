@@ -90,10 +90,10 @@ def backup_job_name(ctx: Context) -> str:
 def backup_job_names(cluster: str, config: OperatorConfiguration) -> tuple[str, str]:
     """The name of a new CronJob, and the previous one, which clusters with long names could share."""
     name = f"{config.logical_backup.logical_backup_job_prefix}{cluster}"
-    former = name[:_CRONJOB_NAME_LIMIT].rstrip("-")
-    if former == name:
+    previous = name[:_CRONJOB_NAME_LIMIT].rstrip("-")
+    if previous == name:
         return name, name
-    return f"{name[: _CRONJOB_NAME_LIMIT - 9].rstrip('-')}-{_digest(cluster)}", former
+    return f"{name[: _CRONJOB_NAME_LIMIT - 9].rstrip('-')}-{_digest(cluster)}", previous
 
 
 def proof_job_name(cluster: str) -> str:

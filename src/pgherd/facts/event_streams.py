@@ -21,7 +21,7 @@ class FabricEventStreamSpec(Part, frozen=True, kw_only=True):
 
     @property
     def streams(self) -> list[dict[str, Any]]:
-        """The streams as they stand in the object."""
+        """The streams as stored in the object."""
         streams: list[dict[str, Any]] = msgspec.json.decode(self.event_streams)
         return streams
 

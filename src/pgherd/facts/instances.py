@@ -14,10 +14,10 @@ from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
 from pgherd.facts.unknown import Unknown
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
-"""Pod annotation; ``"true"`` requests that the pod be recreated (spec lifecycle 3.2). People set it too."""
+"""Pod annotation; ``"true"`` requests that the pod be recreated (spec lifecycle 3.2). Users set it too."""
 
 ROLLING_UPDATE_REASON = "pgherd.io/rolling-update-reason"
-"""Pod annotation beside the flag: why pgherd set it."""
+"""Pod annotation next to the flag: why pgherd set it."""
 
 TEMPLATE_DIGEST = "pgherd.io/template"
 """Pod annotation with the digest of the template parts whose change requires a new pod."""

@@ -1,6 +1,4 @@
-"""Roles that the operator's configuration defines forevery cluster (spec api 4.3).
-
-Contents of the objects that the operator configuration refers to. They have other owners and none of our labels.
+"""Contents of the objects that the operator configuration refers to. They have other owners and none of our labels.
 
 ``None`` means that the object is missing or not configured, and ``Unknown`` that it may not be read. Only the keys of
 an environment Secret are kept, because pods get the values by reference.

@@ -113,7 +113,7 @@ class Observed:
 
     @property
     def statefulset(self) -> StatefulSet | None:
-        """The StatefulSet of the cluster: it bears the cluster's name."""
+        """The StatefulSet of the cluster: it has the cluster's name."""
         child = self.child("StatefulSet", self.key.name)
         return child if isinstance(child, StatefulSet) else None
 
@@ -163,7 +163,7 @@ class Observed:
         )
 
     def pooler_gates(self, pooler: str) -> tuple[tuple[str, int], ...]:
-        """Address and port wherever PgBouncer of the primary's pooler runs, in pods of its own or beside PostgreSQL."""
+        """Address and port wherever PgBouncer of the primary's pooler runs, in pods of its own or as a sidecar."""
         pods = [pod for pod in self.children.get("Pod", {}).values() if isinstance(pod, Pod)]
         own = [(pod, GATE) for pod in pods if pod.metadata.labels.get(LABEL) == pooler]
         beside = [
@@ -208,5 +208,5 @@ def _version_in(name: str, value: str) -> str:
     """The major version that a variable of the pod names; empty when it names none."""
     if name == "PGVERSION":
         return value
-    folder = _BINARIES.search(value) if name == "SPILO_CONFIGURATION" else None
-    return folder[1] if folder else ""
+    directory = _BINARIES.search(value) if name == "SPILO_CONFIGURATION" else None
+    return directory[1] if directory else ""

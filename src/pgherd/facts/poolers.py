@@ -12,7 +12,7 @@ LABEL = "connection-pooler"
 """On the pods of a pooler: its name (spec objects 1.2)."""
 
 SIDECAR = "connection-pooler"
-"""Name of the container with PgBouncer, in a pod of its own and beside PostgreSQL."""
+"""Name of the container with PgBouncer, in a pod of its own and as a sidecar."""
 
 GATE, GATE_BESIDE_PATRONI = 8008, 8009
 """Ports of the gate that pauses the primary's pooler, in a pooler pod and in a database pod."""

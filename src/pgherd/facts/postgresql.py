@@ -19,7 +19,7 @@ SETTLED = ("Running", "SyncFailed")
 
 
 class PostgresqlResource(View, frozen=True, kw_only=True):
-    """``acid.zalan.do/v1``. ``spec`` is as the person wrote it; ``status`` may be a bare string in old resources."""
+    """``acid.zalan.do/v1``. ``spec`` is as the user wrote it; ``status`` may be a bare string in old resources."""
 
     spec: msgspec.Raw = EMPTY
     status: msgspec.Raw = EMPTY
@@ -57,7 +57,7 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         return None if self.is_changing else self._since("Progressing", "False")
 
     def condition(self, kind: str) -> Mapping[str, Any] | None:
-        """The condition of this type as it stands in the status; None if there is none."""
+        """The condition of this type as stored in the status; None if there is none."""
         status = msgspec.json.decode(self.status)
         conditions = status.get("conditions") or () if isinstance(status, dict) else ()
         return next((entry for entry in conditions if entry.get("type") == kind), None)

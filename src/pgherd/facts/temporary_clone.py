@@ -21,10 +21,10 @@ CREATED_FOR = "pgherd.io/look"
 def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
     """Return the expiry time in UTC; None if it is absent, invalid or has no time zone."""
     try:
-        moment = datetime.fromisoformat(annotations.get(UNTIL, ""))
+        when = datetime.fromisoformat(annotations.get(UNTIL, ""))
     except ValueError:
         return None
-    return moment.astimezone(UTC) if moment.tzinfo is not None else None
+    return when.astimezone(UTC) if when.tzinfo is not None else None
 
 
 def is_temporary_clone(resource: View | None, claims: Collection[View]) -> bool:

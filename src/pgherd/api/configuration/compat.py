@@ -122,7 +122,7 @@ def _with_sections() -> OperatorConfiguration:
 
 
 def _schema_differs(option: Option, value: Any) -> bool:
-    """True if the API server would fill in another value once the section is there."""
+    """True if the API server would fill in another value once the section is present."""
     return option.defaults.schema_default is not None and value != value_of(_with_sections(), option.path)
 
 
@@ -189,7 +189,7 @@ def _pairs(value: Mapping[str, Any]) -> str | None:
 
 
 def _is_filled_in(config: OperatorConfiguration, option: Option) -> bool:
-    """True if the value may be the API server's, which fills in the defaults of a section that is there."""
+    """True if the value may be the API server's, which fills in the defaults of a section that is present."""
     return option.defaults.schema_default is not None and value_of(config, option.path) == value_of(
         _with_sections(), option.path
     )

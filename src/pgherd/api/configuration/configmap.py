@@ -1,6 +1,6 @@
 """The ConfigMap form of the operator configuration: every option a flat key, every value a text (spec api 3.2).
 
-A key that is there with an empty value gives the zero value of its type, not the default. Unknown keys are ignored. A
+A key that is present with an empty value gives the zero value of its type, not the default. Unknown keys are ignored. A
 colon inside quotes does not end the key of a map; the Zalando operator stops there (spec api Q24). Enumerations with an
 unknown word act as the Zalando operator acts (see :data:`UNKNOWN_WORDS`).
 

@@ -1,6 +1,6 @@
 """The CRD form of the operator configuration, with its three layers of defaults (spec api 3.3).
 
-1. The API server's defaults, for keys of sections that are there.
+1. The API server's defaults, for keys of sections that are present.
 2. Go's zero value for anything still absent.
 3. Built-in values, for the options that cannot be empty.
 

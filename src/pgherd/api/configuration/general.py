@@ -96,7 +96,7 @@ class General(OptionSection):
     sidecar_docker_images: StringMap = option({}, state=State.DEPRECATED)
     """Deprecated, use `sidecars`. Sidecar name to image, in every database pod, with the default resources."""
     sidecars: list[FreeContainer] = option([])
-    """Complete Kubernetes containers forevery database pod, with name and image. On equal names the manifest wins,
+    """Complete Kubernetes containers for every database pod, with name and image. On equal names the manifest wins,
     then this list, then `sidecar_docker_images`, then Scalyr. Cannot be written in a ConfigMap; `enable_sidecars`
     does not affect it.
     """

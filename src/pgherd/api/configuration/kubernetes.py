@@ -27,7 +27,7 @@ class Kubernetes(OptionSection):
     `pod_service_account_name` in any case.
     """
     pod_service_account_role_binding_definition: str = option("")
-    """YAML or JSON of the RoleBinding to create beside the service account; it is not updated later. Empty: binds the
+    """YAML or JSON of the RoleBinding to create next to the service account; it is not updated later. Empty: binds the
     account to a ClusterRole of the same name.
     """
     pod_terminate_grace_period: Duration = duration("5m", schema_default=SAME, fallback=True)
@@ -111,7 +111,7 @@ class Kubernetes(OptionSection):
     and so on. Without namespace: the one of the operator.
     """
     infrastructure_roles_secrets: list[RoleDefinition] = option([])
-    """Secrets that define roles forevery cluster, one role each. In a ConfigMap: one Secret, as `key:value` pairs
+    """Secrets that define roles for every cluster, one role each. In a ConfigMap: one Secret, as `key:value` pairs
     with commas between.
     """
     pod_role_label: str = option("spilo-role", schema_default=SAME, fallback=True)

@@ -4,7 +4,7 @@ There are three layers in the CRD form (spec api 3.3), and one built-in value in
 
 ==================  ==========================================================================================
 ``default``         the built-in value: ConfigMap form, and when there is no configuration at all
-``schema_default``  written by the API server when the section is there and the key is not
+``schema_default``  written by the API server when the section is present and the key is not
 ``missing``         CRD form, key still absent (its section is missing, or the schema has no default)
 ``fallback``        CRD form: an explicit empty value ('', 0, [], {}) means ``missing``, too
 ==================  ==========================================================================================

@@ -64,7 +64,7 @@ def inlined(node: Mapping[str, Any]) -> dict[str, Any]:
 class _Decoder:
     """One walk through one value; errors have paths relative to where the walk began.
 
-    ``late`` errors are those that an API server does not notice although a schema is there: 32-bit overflow.
+    ``late`` errors are those that an API server does not notice although a schema is present: 32-bit overflow.
     """
 
     loosely: bool

@@ -2,7 +2,7 @@
 
 Rule: an old spelling applies only where v1 would have used it. ``init_containers`` only without the new key,
 ``pod_priority_class_name`` only while the new one is empty, and the old pair of load balancer switches only while
-neither of the new pair is there.
+neither of the new pair is present.
 """
 
 from __future__ import annotations

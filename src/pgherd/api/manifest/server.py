@@ -43,7 +43,7 @@ class Patroni(ApiModel):
     """Maximum replica lag of a failover candidate, in bytes. 0 counts as absent."""
     pg_hba: list[str] | None = None
     """Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all +<pam_role_name> all
-    pam` if people log in through the Teams API.
+    pam` if users log in through the Teams API.
     """
     retry_timeout: Int32 | None = None
     """Seconds to retry Kubernetes and PostgreSQL operations. 0 counts as absent."""

@@ -25,7 +25,7 @@ _CONTENT: Mapping[str, tuple[str, type[BaseModel]]] = {
     "OperatorConfiguration": ("configuration", OperatorConfiguration),
     "PostgresTeam": ("spec", PostgresTeamSpec),
 }
-"""Kind to the key that holds what people write, and its model."""
+"""Kind to the key that holds what users write, and its model."""
 
 
 BY_PRESENCE: Mapping[str, tuple[str, str]] = {

@@ -226,7 +226,7 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         r"spec\.preparedDatabases\.extensions",
         "created and moved",
         "also updated when the server provides a newer version, except for timescaledb",
-        "after an upgrade of the server an extension of the former version may not work",
+        "after an upgrade of the server an extension of the previous version may not work",
     ),
     Difference(
         r"spec\.maintenanceWindows",

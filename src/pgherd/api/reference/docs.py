@@ -53,7 +53,7 @@ _SKIPPED = frozenset(
 
 
 def walk(node: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, Mapping[str, Any], bool]]:
-    """Path (without list marks), node and whether it is required, foreverything below ``node``.
+    """Path (without list marks), node and whether it is required, for everything below ``node``.
 
     Embedded Kubernetes objects are not entered; Kubernetes documents them.
     """

@@ -29,7 +29,7 @@ class Gap:
     fields: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     partly: bool = False
-    """Code reads its options already, for the part that is there."""
+    """Code reads its options already, for the part that is present."""
     switches: tuple[str, ...] = ()
     """Options that turn it on. While all of them are off, nothing that is set asks for it."""
 

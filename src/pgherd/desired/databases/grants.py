@@ -74,14 +74,14 @@ def left_grants(ctx: Context) -> frozenset[Grant]:
 
     A role of a prepared database keeps its privileges there, because they may be its default ones.
     """
-    wanted = desired_grants(ctx).grants
+    desired = desired_grants(ctx).grants
     prepared = {
         (database.name, role.name) for database in prepared_databases(ctx).databases for role in roles_of(database)
     }
     return frozenset(
         grant
-        for grant in ctx.declared.grants - wanted
-        if replace(grant, name=ALL_TABLES) not in wanted and (grant.database, grant.role) not in prepared
+        for grant in ctx.declared.grants - desired
+        if replace(grant, name=ALL_TABLES) not in desired and (grant.database, grant.role) not in prepared
     )
 
 
@@ -89,7 +89,7 @@ def kept_grants(ctx: Context, grant: Grant) -> frozenset[Grant]:
     """For a removed privilege on all tables, return the grants on single tables that are still listed."""
     if not grant.is_on_all:
         return frozenset()
-    return frozenset(wanted for wanted in desired_grants(ctx).grants if replace(wanted, name=ALL_TABLES) == grant)
+    return frozenset(desired for desired in desired_grants(ctx).grants if replace(desired, name=ALL_TABLES) == grant)
 
 
 def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:

@@ -2,7 +2,7 @@
 
 Three sources, in this order; of two roles with one name the later wins: ``infrastructure_roles_secrets`` (one role
 each), the deprecated ``infrastructure_roles_secret_name`` (numbered keys), and after each Secret the ConfigMap of the
-same name beside it (role name → YAML, with the password in the Secret). An incomplete definition is skipped and does
+same name next to it (role name → YAML, with the password in the Secret). An incomplete definition is skipped and does
 not hold the others back. Every definition gives a role or a complaint.
 
 Unlike in the Zalando operator, entries with numbered keys (``template``) work, and reading stops only at the first
@@ -31,7 +31,7 @@ NamedRole = tuple[str, InfrastructureRole]
 
 @dataclass(frozen=True)
 class RoleSource:
-    """Content of one named Secret, and of the ConfigMap beside it; ``secret`` is None when there is none.
+    """Content of one named Secret, and of the ConfigMap next to it; ``secret`` is None when there is none.
 
     ``unread`` is the reason why they could not be read.
     """
@@ -122,7 +122,7 @@ def _of_secret(
     name = _text(secret, definition.userkey) or definition.defaultuservalue
     group = _text(secret, definition.rolekey) or definition.defaultrolevalue
     if not name and not definition.userkey:
-        return  # only the ConfigMap beside the Secret defines roles
+        return  # only the ConfigMap next to the Secret defines roles
     yield from _complete(definition, secret, (name, definition.passwordkey, group), complaints)
 
 

@@ -43,7 +43,7 @@ class DesiredLookup:
 
 
 def desired_lookup(ctx: Context) -> DesiredLookup | Fault | None:
-    """Return the function forevery database: None without a pooler, or a Fault if the schema name is unusable."""
+    """Return the function for every database: None without a pooler, or a Fault if the schema name is unusable."""
     if not poolers(ctx):
         return None
     section = ctx.postgresql.spec.connection_pooler

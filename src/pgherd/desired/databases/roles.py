@@ -97,7 +97,7 @@ def desired_roles(ctx: Context) -> DesiredRoles:
 
 
 def normalised_flags(flags: Iterable[str]) -> frozenset[str]:
-    """Upper case, ``LOGIN`` unless ``NOLOGIN`` is there, which is left out (spec api 4.4).
+    """Upper case, ``LOGIN`` unless ``NOLOGIN`` is present, which is left out (spec api 4.4).
 
     :raises ValueError: an unknown flag, or one together with its opposite.
     """

@@ -68,8 +68,8 @@ def retention(ctx: Context) -> timedelta:
 
 def new_login(role: str, present: str, today: date) -> str:
     """Return the next login name: the role with today's date, or a later date if the current login already uses it."""
-    former = login_date(role, present)
-    return f"{role}{max(today, former + timedelta(days=1)) if former else today:%y%m%d}"
+    previous = login_date(role, present)
+    return f"{role}{max(today, previous + timedelta(days=1)) if previous else today:%y%m%d}"
 
 
 def login_date(role: str, login: str) -> date | None:

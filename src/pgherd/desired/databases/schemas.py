@@ -111,6 +111,6 @@ def _privileges(roles: RoleSet, *, schemas: bool = False) -> frozenset[DefaultPr
     use = ((Kind.SCHEMAS, "USAGE"),) if schemas else ()
     return frozenset(
         DefaultPrivilege(role, kind, privilege)
-        for role, wanted in ((roles.reader, _READER), (roles.writer, _WRITER))
-        for kind, privilege in (*wanted, *use)
+        for role, desired in ((roles.reader, _READER), (roles.writer, _WRITER))
+        for kind, privilege in (*desired, *use)
     )

@@ -125,22 +125,22 @@ def _candidates(ctx: Context) -> Iterator[RoleSecret]:
     taken = reserved(ctx)
     for role in ctx.postgresql.spec.users or {}:
         if role not in taken:
-            yield _wanted(ctx, role, RoleOrigin.MANIFEST, _namespace_of(ctx, role))
+            yield _role_secret(ctx, role, RoleOrigin.MANIFEST, _namespace_of(ctx, role))
     for role in ctx.infrastructure_roles:
         if role not in taken:
-            yield _wanted(ctx, role, RoleOrigin.INFRASTRUCTURE)
+            yield _role_secret(ctx, role, RoleOrigin.INFRASTRUCTURE)
     for role in (users.super_username, users.replication_username):
-        yield _wanted(ctx, role, RoleOrigin.SYSTEM)
+        yield _role_secret(ctx, role, RoleOrigin.SYSTEM)
     across = ctx.config.kubernetes.enable_cross_namespace_secret
     for role, namespace in default_users(ctx):
-        yield _wanted(ctx, role, RoleOrigin.PREPARED, namespace if across else None)
+        yield _role_secret(ctx, role, RoleOrigin.PREPARED, namespace if across else None)
     if poolers(ctx):
-        yield _wanted(ctx, pooler_user(ctx), RoleOrigin.POOLER)
+        yield _role_secret(ctx, pooler_user(ctx), RoleOrigin.POOLER)
     if ctx.postgresql.spec.streams:
-        yield _wanted(ctx, STREAM_ROLE, RoleOrigin.STREAM)
+        yield _role_secret(ctx, STREAM_ROLE, RoleOrigin.STREAM)
 
 
-def _wanted(ctx: Context, role: str, origin: RoleOrigin, namespace: str | None = None) -> RoleSecret:
+def _role_secret(ctx: Context, role: str, origin: RoleOrigin, namespace: str | None = None) -> RoleSecret:
     return RoleSecret(role, secret_name(ctx, role), namespace or ctx.namespace, origin)
 
 

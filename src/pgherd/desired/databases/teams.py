@@ -1,4 +1,4 @@
-"""Roles of people: the members of the teams that may use a cluster (spec lifecycle 4.10, spec api 4.1).
+"""Roles of users: the members of the teams that may use a cluster (spec lifecycle 4.10, spec api 4.1).
 
 They have no password and no Secret. Their logins go through PAM, or are given for an hour by ``pgherd login``.
 """
@@ -19,7 +19,7 @@ LEFT = "pgherd.left"
 
 @dataclass(frozen=True)
 class Member:
-    """One person with a role, and the team that gives it."""
+    """One user with a role, and the team that gives it."""
 
     name: str
     team: str
@@ -28,7 +28,7 @@ class Member:
 
 def teams_of(config: OperatorConfiguration, owner: str, additional: AdditionalTeams) -> Mapping[str, bool]:
     """Teams whose members may use a cluster of ``owner`` → whether they are superusers there. The first entry of a
-    person counts, so superuser teams come first."""
+    user counts, so superuser teams come first."""
     options, teams = config.teams_api, dict[str, bool]()
     if options.enable_postgres_team_crd and options.enable_postgres_team_crd_superusers:
         teams.update(dict.fromkeys(_reachable_teams(additional.superuser_teams, owner), True))
@@ -41,7 +41,7 @@ def teams_of(config: OperatorConfiguration, owner: str, additional: AdditionalTe
 
 
 def members_of(config: OperatorConfiguration, owner: str, teams: Teams) -> Iterator[Member]:
-    """Every person once, in the order of :func:`teams_of`."""
+    """Every user once, in the order of :func:`teams_of`."""
     known: set[str] = set()
     for team, superuser in teams_of(config, owner, teams.additional).items():
         added = teams.additional.members.get(team, ()) if config.teams_api.enable_postgres_team_crd else ()

@@ -1,4 +1,4 @@
-"""Services of the primary and of the replicas (spec objects 5). Both exist forevery cluster.
+"""Services of the primary and of the replicas (spec objects 5). Both exist for every cluster.
 
 The exposure rules (spec objects 5.2 to 5.4) also apply to pooler Services.
 """

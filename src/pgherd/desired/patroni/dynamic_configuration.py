@@ -64,7 +64,7 @@ def managed_keys(ctx: Context) -> Keys:
         settings |= {key for key in optional if getattr(patroni, key) is not None}
         settings |= {"pg_hba"} if patroni.pg_hba else set()
     settings |= {SECTION} if ctx.postgresql.spec.standby is not None else set()
-    return Keys(frozenset(settings), frozenset(_wanted_slots(ctx)), frozenset(_wanted_parameters(ctx)))
+    return Keys(frozenset(settings), frozenset(_desired_slots(ctx)), frozenset(_desired_parameters(ctx)))
 
 
 def configuration_patch(ctx: Context, effective: Configuration, dropped: Keys = NO_KEYS) -> Patch:
@@ -154,13 +154,13 @@ def _change(key: str, value: Any, effective: Configuration) -> Patch:
     return {} if effective.get(key) == value else {key: value}
 
 
-def _wanted_slots(ctx: Context) -> Mapping[str, Mapping[str, str]]:
+def _desired_slots(ctx: Context) -> Mapping[str, Mapping[str, str]]:
     patroni = ctx.postgresql.spec.patroni
     return {**stream_slots(ctx), **((patroni.slots or {}) if patroni is not None else {})}
 
 
 def _slots(ctx: Context, effective: Configuration, dropped: Collection[str]) -> Patch:
-    slots = _wanted_slots(ctx)
+    slots = _desired_slots(ctx)
     current = _mapping(effective.get("slots"))
     patch: Patch = {}
     for name in sorted(slots):
@@ -172,13 +172,13 @@ def _slots(ctx: Context, effective: Configuration, dropped: Collection[str]) -> 
     return patch | {name: None for name in sorted(dropped) if name in current and name not in slots}
 
 
-def _wanted_parameters(ctx: Context) -> dict[str, str]:
+def _desired_parameters(ctx: Context) -> dict[str, str]:
     parameters = bootstrap_parameters(ctx)
     return {**parameters, "wal_level": "logical"} if ctx.postgresql.spec.streams else parameters
 
 
 def _parameters(ctx: Context, effective: Configuration, dropped: frozenset[str]) -> Patch:
-    parameters = _wanted_parameters(ctx)
+    parameters = _desired_parameters(ctx)
     current = _current_parameters(effective)
     patch: Patch = {
         name: value for name, value in parameters.items() if name not in current or not _same(current[name], value)

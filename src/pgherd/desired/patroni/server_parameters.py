@@ -5,10 +5,8 @@ Patroni drops invalid parameters and only logs this, so ``work_mem: 64M`` would 
 The names are those that Patroni knows for PostgreSQL 12 and later, which a test verifies. Extension parameters (with a
 dot), enums and strings are not checked.
 
-Parameters that require a restart: those with the context ``postmaster``.
-
-From ``postgres --describe-config`` of all versions that pgherd runs; a test compares. Parameters of extensions are not
-known here.
+:data:`RESTART_PARAMETERS` lists those with the context ``postmaster``, except for extension parameters. A test compares
+it with ``postgres --describe-config`` of all supported versions.
 """
 
 from __future__ import annotations

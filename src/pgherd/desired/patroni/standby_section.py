@@ -28,8 +28,8 @@ def standby_change(ctx: Context, effective: Mapping[str, Any], dropped: Collecti
     present = present if isinstance(present, Mapping) else {}
     if standby is None:
         return {SECTION: None} if SECTION in dropped and present else {}
-    wanted = {**_source(ctx, standby, present), **_archive(standby, present)}
-    change = {key: value for key, value in wanted.items() if not _same(present.get(key), value)}
+    desired = {**_source(ctx, standby, present), **_archive(standby, present)}
+    change = {key: value for key, value in desired.items() if not _same(present.get(key), value)}
     return {SECTION: change} if change else {}
 
 
@@ -55,6 +55,6 @@ def _archive(standby: Standby, present: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _same(present: Any, wanted: Any) -> bool:
+def _same(present: Any, desired: Any) -> bool:
     """Patroni keeps a port as text or number."""
-    return present == wanted or (present is not None and wanted is not None and str(present) == str(wanted))
+    return present == desired or (present is not None and desired is not None and str(present) == str(desired))

@@ -1,7 +1,7 @@
 """Violations of the restricted Pod Security Standard (Kubernetes docs, "Pod Security Standards").
 
 pgherd keeps what a manifest asks for its own containers and volumes, so a namespace that enforces the standard may
-refuse the pod. Kubernetes reports that in an event of the StatefulSet, where few people look. So pgherd warns before,
+refuse the pod. Kubernetes reports that in an event of the StatefulSet, where few users look. So pgherd warns before,
 in a condition and in ``pgherd validate``. A test checks this file against a real API server.
 """
 

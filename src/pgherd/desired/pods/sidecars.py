@@ -1,4 +1,4 @@
-"""Containers beside PostgreSQL (spec objects 4.7): the manifest's, the configuration's, and scalyr's.
+"""Containers next to PostgreSQL (spec objects 4.7): the manifest's, the configuration's, and scalyr's.
 
 The first container of a name wins; later ones are dropped and reported.
 """

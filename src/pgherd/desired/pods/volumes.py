@@ -149,7 +149,7 @@ def _certificate_volumes(ctx: Context) -> list[Placement]:
 
 
 def _writable_directories(ctx: Context, placements: Sequence[Placement]) -> Iterator[Placement]:
-    """Where the image writes beside the data; the root file system of a restricted pod is read-only.
+    """Where the image writes next to the data; the root file system of a restricted pod is read-only.
 
     ``/run`` holds passwords, so it is kept in memory. Directories that the manifest already mounts are skipped.
     """

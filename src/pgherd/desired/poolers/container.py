@@ -101,7 +101,7 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
         variable("CONNECTION_POOLER_MAX_DB_CONN", str(connections)),
     ]
     if place.gate:
-        environment += _beside_postgresql(ctx, place)
+        environment += _sidecar_environment(ctx, place)
     elif ctx.infrastructure_roles:
         environment.append(variable("INFRASTRUCTURE_ROLES", ",".join(sorted(ctx.infrastructure_roles))))
     tls = certificates(ctx)
@@ -115,7 +115,7 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
     return environment
 
 
-def _beside_postgresql(ctx: Context, place: Place) -> Environment:
+def _sidecar_environment(ctx: Context, place: Place) -> Environment:
     """Return the sidecar's variables. Changing them recreates the database pods.
 
     Infrastructure roles, which only read statistics, are therefore omitted. The pooler's login is included, because

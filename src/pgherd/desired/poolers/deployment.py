@@ -1,6 +1,6 @@
 """Connection poolers: the Deployment with PgBouncer, its service, its user list (spec objects 9).
 
-Where PgBouncer runs beside PostgreSQL there is no Deployment (:mod:`pgherd.desired.poolers.container`).
+Where PgBouncer runs as a sidecar there is no Deployment (:mod:`pgherd.desired.poolers.container`).
 
 Invariant: every change of the pod template replaces the pooler pods, and each replaced pod cuts its clients off. So the
 template holds nothing that may change without need: lists are sorted, nothing here is random or counted.
