@@ -76,7 +76,7 @@ def test_good_manifests_pass(document: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "cure"),
+    ("name", "fix"),
     [
         ("acid.shop", "acid-shop"),
         ("1shop", "pg-1shop"),
@@ -85,17 +85,17 @@ def test_good_manifests_pass(document: dict[str, Any]) -> None:
         ("a" * 52, None),
     ],
 )
-def test_names_that_no_service_can_have_stop_new_clusters_only(name: str, cure: str | None) -> None:
+def test_names_that_no_service_can_have_stop_new_clusters_only(name: str, fix: str | None) -> None:
     """A cluster that the reference made goes on, whatever its name is."""
     cluster = parse_postgresql(named(name))
     faults = check_postgresql(cluster, CONFIG)
-    assert [fault.path for fault in faults] == (["metadata.name"] if cure else [])
-    assert all(fault.cure.endswith(cure or "") for fault in faults)
+    assert [fault.path for fault in faults] == (["metadata.name"] if fix else [])
+    assert all(fault.cure.endswith(fix or "") for fault in faults)
     assert check_postgresql(cluster, CONFIG, created=True) == []
 
 
 @pytest.mark.parametrize("name", ["Acid_Shop", "_", "1.2", "shop.", "x" * 70, "-" * 3, "Ä"])
-def test_the_name_that_a_cure_proposes_can_be_used(name: str) -> None:
+def test_the_name_that_a_fix_proposes_can_be_used(name: str) -> None:
     assert new_name_faults(usable_name(name)) == []
 
 
@@ -107,7 +107,7 @@ def test_the_usual_name_of_a_copy_can_be_used(suffix: str) -> None:
     assert not [fault for name in copies for fault in new_name_faults(name)]
 
 
-def test_the_cure_for_a_refused_name_is_a_name_that_works() -> None:
+def test_the_fix_for_a_refused_name_is_a_name_that_works() -> None:
     with pytest.raises(ManifestError, match=r"for example acid-shop$"):
         parse_postgresql(named("Acid_Shop"))
 

@@ -190,7 +190,7 @@ def test_all_faults_at_once() -> None:
     ]
 
 
-def test_a_fault_names_the_object_the_field_the_value_and_the_cure() -> None:
+def test_a_fault_names_the_object_the_field_the_value_and_the_fix() -> None:
     with pytest.raises(ManifestError) as caught:
         parse_postgresql(minimal(numberOfInstances="2"))
     assert str(caught.value) == (

@@ -47,7 +47,7 @@ def test_a_value_is_named_as_ignored_when_patroni_ignores_it(value: str) -> None
         ("restore_command", "x", "a: has no effect: Patroni decides what a server recovers from; remove it"),
     ],
 )
-def test_the_cure_is_what_was_meant(name: str, value: str, sentence: str) -> None:
+def test_the_fix_is_what_was_meant(name: str, value: str, sentence: str) -> None:
     assert str(parameter_fault("a", name, value)) == sentence
 
 

@@ -49,7 +49,7 @@ def test_what_keeps_a_new_cluster_from_working_is_a_fault(parameters: dict[str, 
 
 
 @pytest.mark.parametrize(
-    ("zone", "cure"),
+    ("zone", "fix"),
     [
         ("Europe/Berlni", "did you mean Europe/Berlin?"),
         ("europe/berlin", None),
@@ -57,10 +57,10 @@ def test_what_keeps_a_new_cluster_from_working_is_a_fault(parameters: dict[str, 
         ("Nowhere/Land", "look at the view pg_timezone_names"),
     ],
 )
-def test_an_unknown_time_zone_is_a_warning(zone: str, cure: str | None) -> None:
+def test_an_unknown_time_zone_is_a_warning(zone: str, fix: str | None) -> None:
     """The image may know a newer one. A running cluster asks its primary."""
     found = findings(Document(manifest(**spec({"TimeZone": zone})), {}))
-    assert [fault.cure for fault in found.remarks] == ([cure] if cure else [])
+    assert [fault.cure for fault in found.remarks] == ([fix] if fix else [])
     assert found.faults == ()
 
 

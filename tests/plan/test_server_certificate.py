@@ -27,7 +27,7 @@ def steps(spec: dict[str, Any] | None = None, options: dict[str, Any] | None = N
     )
 
 
-def test_it_is_made_once_forevery_name_of_the_services() -> None:
+def test_it_is_made_once_for_every_name_of_the_services() -> None:
     assert steps() == ["issue a certificate for acid-demo in Secret/acid-demo-certificate (it does not exist)"]
     made = plan([LEADER], spec={}, options=ON)
     [step] = [step for step in made.steps if isinstance(step, MakeCertificate)]

@@ -41,9 +41,9 @@ _PROBLEMS = {
 }
 
 
-def problem(text: str, cure: str = "", *, kind: str = "rule") -> PydanticCustomError:
+def problem(text: str, fix: str = "", *, kind: str = "rule") -> PydanticCustomError:
     """An error for a validator to raise; ``kind`` may be :data:`DECODING`."""
-    return PydanticCustomError(kind, "{problem}", {"problem": text, "cure": cure})
+    return PydanticCustomError(kind, "{problem}", {"problem": text, "fix": fix})
 
 
 def several(faults: Sequence[Fault], late: Sequence[Fault] = ()) -> PydanticCustomError:
@@ -69,11 +69,11 @@ def _one(detail: ErrorDetails, base: str) -> Iterator[tuple[str, Fault]]:
     composite = kind in ("dict_type", "model_type", "list_type")
     shown_value = "" if kind == "missing" else type_name(value) if composite else shown(value, parts)
     if "problem" in context:
-        yield kind, Fault(path, str(context["problem"]), str(context["cure"]), shown_value if not composite else "")
+        yield kind, Fault(path, str(context["problem"]), str(context["fix"]), shown_value if not composite else "")
     elif kind == "literal_error":
         quoted = f'put it in quotes: "{value}"'
-        cure = quoted if f"'{value}'" in context["expected"] else f"use one of {context['expected']}"
-        yield kind, Fault(path, "is not one of the accepted values", cure, shown_value)
+        fix = quoted if f"'{value}'" in context["expected"] else f"use one of {context['expected']}"
+        yield kind, Fault(path, "is not one of the accepted values", fix, shown_value)
     elif kind == "greater_than_equal":
         yield kind, Fault(path, "is too small", f"use at least {context['ge']}", shown_value)
     elif kind == "less_than_equal":

@@ -64,13 +64,13 @@ def compiled(pattern: str) -> re.Pattern[str]:
     return re.compile(pattern.replace(r"\s", r"[\t\n\f\r ]"), re.ASCII)
 
 
-def matching(pattern: str, meaning: str, cure: str) -> Callable[[str], str]:
+def matching(pattern: str, meaning: str, fix: str) -> Callable[[str], str]:
     """Return a validator for a pattern, with a readable error message."""
     expression = compiled(pattern)
 
     def check(value: str) -> str:
         if not expression.fullmatch(value):
-            raise problem(f"is not {meaning}", cure)
+            raise problem(f"is not {meaning}", fix)
         return value
 
     return check

@@ -170,19 +170,19 @@ class Context:
         """True if the resource carries the annotation that an ``ignore_*_limits_annotation_key`` names, as ``true``."""
         return bool(annotation_key) and self.annotations.get(annotation_key or "") == "true"
 
-    def required(self, path: str, subject: str, value: T | Unknown | None, missing: str, cure: str) -> T:
+    def required(self, path: str, subject: str, value: T | Unknown | None, missing: str, fix: str) -> T:
         """Return what the configuration names as ``subject``, for example ``Secret a``.
 
         :raises pgherd.errors.ManifestError: it does not exist (``missing``), or may not be read.
         """
         if isinstance(value, Unknown):
-            raise self.fault(path, f"not known, because {subject} may not be read ({value.reason})", cure="allow it")
+            raise self.fault(path, f"not known, because {subject} may not be read ({value.reason})", fix="allow it")
         if value is None:
-            raise self.fault(path, missing, cure=cure, value=subject.partition(" ")[2])
+            raise self.fault(path, missing, fix=fix, value=subject.partition(" ")[2])
         return value
 
-    def fault(self, path: str, problem: str, *, cure: str = "", value: str = "") -> ManifestError:
+    def fault(self, path: str, problem: str, *, fix: str = "", value: str = "") -> ManifestError:
         """Return the error of one field of this resource, for the caller to raise."""
         return ManifestError(
-            f"postgresql {self.namespace}/{self.name}", [Fault(path=path, problem=problem, cure=cure, value=value)]
+            f"postgresql {self.namespace}/{self.name}", [Fault(path=path, problem=problem, cure=fix, value=value)]
         )

@@ -90,17 +90,17 @@ def _labels(config: OperatorConfiguration) -> Iterator[Fault]:
 def _toleration(toleration: Mapping[str, str]) -> Iterator[Fault]:
     path, unknown = "kubernetes.toleration", toleration.keys() - TOLERATION.keys()
     for name in sorted(unknown):
-        cure = f"write {', '.join(TOLERATION)}, for example key: dedicated, operator: Exists"
-        yield Fault(path, f"has the unknown field {name}", cure, shown(toleration[name]))
+        fix = f"write {', '.join(TOLERATION)}, for example key: dedicated, operator: Exists"
+        yield Fault(path, f"has the unknown field {name}", fix, shown(toleration[name]))
     for name, values in TOLERATION.items():
         value = toleration.get(name)
         if value and values and value not in values:
             yield Fault(path, f"has an unknown {name}", f"write {', '.join(values)}", shown(value))
     exists = toleration.get("operator") == "Exists"
     if exists and toleration.get("value"):
-        cure = "remove the value, or write operator: Equal"
+        fix = "remove the value, or write operator: Equal"
         yield Fault(
-            path, "has a value together with operator: Exists, which Kubernetes refuses", cure, toleration["value"]
+            path, "has a value together with operator: Exists, which Kubernetes refuses", fix, toleration["value"]
         )
     if not exists and not toleration.get("key") and not unknown and any(toleration.values()):
         yield Fault(path, "has no key", "name the key of the taint, or write operator: Exists")

@@ -230,8 +230,8 @@ def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = N
         elif option.defaults.state is State.NO_EFFECT:
             out.append(Fault(path, "has no effect", "remove it"))
         elif path in WITHOUT_EFFECT:
-            cure = "keep it while the Zalando operator may return, else remove it"
-            out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", cure))
+            fix = "keep it while the Zalando operator may return, else remove it"
+            out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", fix))
         out += _significant_spaces(path, value_of(config, path))
     out += [*unhandled_options(config), *unusable_options(config)]
     out += [Fault(key, "was removed and has no effect", "remove it") for key in content or () if key in REMOVED_OPTIONS]

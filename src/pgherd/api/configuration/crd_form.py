@@ -133,8 +133,8 @@ def consistency_faults(config: OperatorConfiguration, prefix: str) -> list[Fault
     out = []
     if config.connection_pooler.connection_pooler_user == config.users.super_username:
         where = path("connection_pooler", "connection_pooler_user")
-        cure = "give the pooler a role of its own"
-        out.append(Fault(where, "is the superuser's name, too", cure, config.users.super_username))
+        fix = "give the pooler a role of its own"
+        out.append(Fault(where, "is the superuser's name, too", fix, config.users.super_username))
     if config.resync_period <= timedelta():
         shown_period = format_duration(config.resync_period)
         out.append(Fault(f"{prefix}resync_period", "must be greater than zero", "write 30m", shown_period))

@@ -54,8 +54,8 @@ def _roles(postgresql: Postgresql) -> Iterator[Fault]:
     for name, flags in (postgresql.spec.users or {}).items():
         path = path_of(("spec", "users", name))
         if not ROLE_NAME.fullmatch(name):
-            cure = "use lower-case letters, digits, - and _; a dot separates a namespace"
-            yield Fault(path, "is not a role name; no role of this cluster can be created", cure)
+            fix = "use lower-case letters, digits, - and _; a dot separates a namespace"
+            yield Fault(path, "is not a role name; no role of this cluster can be created", fix)
         upper = {flag.upper() for flag in flags}
         for flag in sorted(upper):
             if f"NO{flag}" in upper:

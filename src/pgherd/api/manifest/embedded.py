@@ -72,14 +72,14 @@ class _Decoder:
     faults: list[Fault] = field(default_factory=list)
     late: list[Fault] = field(default_factory=list)
 
-    def fault(self, path: str, text: str, cure: str, value: Any, *, late: bool = False) -> None:
+    def fault(self, path: str, text: str, fix: str, value: Any, *, late: bool = False) -> None:
         hide = self.sensitive or any(part in SENSITIVE for part in re.split(r"[.\[\]]+", path))
         faults = self.late if late else self.faults
-        faults.append(Fault(path, text, cure, "<redacted>" if hide else shown(value)))
+        faults.append(Fault(path, text, fix, "<redacted>" if hide else shown(value)))
 
-    def misplaced(self, path: str, text: str, cure: str, value: Any) -> None:
+    def misplaced(self, path: str, text: str, fix: str, value: Any) -> None:
         """Report a scalar in place of a list or object. Only its type is shown, because it may be a secret."""
-        self.faults.append(Fault(path, text, cure, type_name(value)))
+        self.faults.append(Fault(path, text, fix, type_name(value)))
 
     def walk(self, node: Mapping[str, Any], value: Any, path: str) -> Any:
         while "$ref" in node:

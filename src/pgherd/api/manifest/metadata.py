@@ -14,8 +14,8 @@ from pgherd.api.types import DNS_SUBDOMAIN, Int64, StringMap
 
 def _object_name(value: str) -> str:
     if len(value) > 253 or not DNS_SUBDOMAIN.fullmatch(value):
-        cure = f"use lower-case letters, digits and -, with a letter first, for example {usable_name(value)}"
-        raise problem("is not a valid object name", cure)
+        fix = f"use lower-case letters, digits and -, with a letter first, for example {usable_name(value)}"
+        raise problem("is not a valid object name", fix)
     return value
 
 

@@ -31,8 +31,8 @@ def service_name_faults(name: str) -> list[Fault]:
         problem = f"is too long: its Service {name}-repl cannot be created"
         out.append(Fault("metadata.name", problem, f"use at most {LONGEST_NAME} characters"))
     if not DNS_LABEL.fullmatch(name):
-        cure = f"use lower-case letters, digits and -, with a letter first, for example {usable_name(name)}"
-        out.append(Fault("metadata.name", "cannot be the name of a Service", cure, shown(name)))
+        fix = f"use lower-case letters, digits and -, with a letter first, for example {usable_name(name)}"
+        out.append(Fault("metadata.name", "cannot be the name of a Service", fix, shown(name)))
     return out
 
 

@@ -45,8 +45,8 @@ def useless_switches(obj: Mapping[str, Any]) -> list[Fault]:
     spec = obj.get("spec")
     sections = spec if isinstance(spec, Mapping) else {}
     return [
-        Fault(f"spec.{name}.enabled", f"has no effect: the section {does} as long as it is present", cure, "false")
-        for name, (does, cure) in BY_PRESENCE.items()
+        Fault(f"spec.{name}.enabled", f"has no effect: the section {does} as long as it is present", fix, "false")
+        for name, (does, fix) in BY_PRESENCE.items()
         if isinstance(section := sections.get(name), Mapping)
         and str(section.get("enabled")).lower() in ("false", "no", "off")
         and not (name == "connectionPooler" and sections.get("enableConnectionPooler") is False)
@@ -77,5 +77,5 @@ def _unknown(node: Mapping[str, Any], value: Any, at: tuple[str | int, ...]) -> 
             yield from _unknown(node["additionalProperties"], child, (*at, key))
         elif properties:
             near = nearest(str(key), properties)
-            cure = f"did you mean {near}?" if near else "remove it"
-            yield Fault(path_of((*at, str(key))), "is not a field and is ignored", cure)
+            fix = f"did you mean {near}?" if near else "remove it"
+            yield Fault(path_of((*at, str(key))), "is not a field and is ignored", fix)

@@ -67,8 +67,8 @@ def prepared(ctx: Context) -> Iterator[Notice]:
     if not ctx.config.kubernetes.enable_cross_namespace_secret:
         for database in found.databases:
             if database.secret_namespace:
-                path, cure = f"{database.source}.secretNamespace", "set the option enable_cross_namespace_secret"
-                yield Notice("NamespaceIgnored", Fault(path, "is ignored", cure))
+                path, fix = f"{database.source}.secretNamespace", "set the option enable_cross_namespace_secret"
+                yield Notice("NamespaceIgnored", Fault(path, "is ignored", fix))
 
 
 def streams(ctx: Context) -> Iterator[Notice]:

@@ -74,19 +74,19 @@ def sources(ctx: Context) -> Iterator[Notice]:
     if clone and not clone.cluster:
         yield Notice("CloneIgnored", Fault("spec.clone", "is ignored: cluster is empty", "name the source"))
     if clone and clone.s3_secret_access_key:
-        path, cure = "spec.clone.s3_secret_access_key", "put it into pod_environment_secret"
-        yield Notice("SecretInManifest", Fault(path, "is stored in clear text in the manifest", cure))
+        path, fix = "spec.clone.s3_secret_access_key", "put it into pod_environment_secret"
+        yield Notice("SecretInManifest", Fault(path, "is stored in clear text in the manifest", fix))
     if clone_without_archive(ctx):
         problem = "names no s3_wal_path, and no WAL archive is configured"
         yield Notice("CloneWithoutArchive", Fault("spec.clone", problem, "set s3_wal_path"))
     if standby and not standby.standby_host:
         for name in ("standby_port", "standby_primary_slot_name"):
             if getattr(standby, name):
-                cure = "give the host, or leave it out"
-                yield Notice("StandbyIgnored", Fault(f"spec.standby.{name}", "is ignored without standby_host", cure))
+                fix = "give the host, or leave it out"
+                yield Notice("StandbyIgnored", Fault(f"spec.standby.{name}", "is ignored without standby_host", fix))
     if tls and not tls.secret_name:
-        cure = "name the Secret, or leave the section out"
-        yield Notice("TlsIgnored", Fault("spec.tls", "is switched off: secretName is empty", cure))
+        fix = "name the Secret, or leave the section out"
+        yield Notice("TlsIgnored", Fault("spec.tls", "is switched off: secretName is empty", fix))
     if tls and tls.ca_secret_name and not tls.ca_file:
         yield Notice("TlsIgnored", Fault("spec.tls.caSecretName", "is ignored without caFile", "give the file's name"))
 

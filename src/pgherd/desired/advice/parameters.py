@@ -101,8 +101,8 @@ def patroni(ctx: Context) -> Iterator[Notice]:
     for name, properties in (section.slots or {}).items():
         path = path_of(("spec", "patroni", "slots", name))
         if not _SLOT.fullmatch(name):
-            cure = "use lower-case letters, digits and _"
-            fault = Fault(path, "is not a name of a replication slot, and is not created", cure)
+            fix = "use lower-case letters, digits and _"
+            fault = Fault(path, "is not a name of a replication slot, and is not created", fix)
             yield Notice("SlotIgnored", fault, skips=True)
         elif properties.get("type") == "logical" and not (properties.get("database") and properties.get("plugin")):
             fault = Fault(path, "is not created", "a logical slot needs database and plugin")
@@ -129,5 +129,5 @@ def _timing(section: Patroni) -> Iterator[Notice]:
     problem = f"is less than loop_wait + 2 * retry_timeout, so Patroni uses {changed}"
     if key != "ttl":
         problem = f"does not fit: loop_wait + 2 * retry_timeout exceeds the ttl of {ttl}, so Patroni uses {changed}"
-    cure = f"write ttl: {loop_wait + 2 * retry_timeout}, or smaller values for the other two"
-    yield Notice("PatroniSetting", Fault(f"spec.patroni.{key}", problem, cure, str(written[key])))
+    fix = f"write ttl: {loop_wait + 2 * retry_timeout}, or smaller values for the other two"
+    yield Notice("PatroniSetting", Fault(f"spec.patroni.{key}", problem, fix, str(written[key])))

@@ -75,8 +75,8 @@ def volumes(ctx: Context) -> Iterator[Notice]:
     for index, extra in enumerate(ctx.postgresql.spec.additional_volumes or ()):
         targets = extra.target_containers or []
         if "all" in targets and len(targets) > 1:
-            path, cure = f"spec.additionalVolumes[{index}].targetContainers", "write all alone, or names only"
-            yield Notice("VolumeTargets", Fault(path, "mixes all with names, so all containers get it", cure))
+            path, fix = f"spec.additionalVolumes[{index}].targetContainers", "write all alone, or names only"
+            yield Notice("VolumeTargets", Fault(path, "mixes all with names, so all containers get it", fix))
 
 
 def containers(ctx: Context) -> Iterator[Notice]:
@@ -94,8 +94,8 @@ def containers(ctx: Context) -> Iterator[Notice]:
 def placement(ctx: Context) -> Iterator[Notice]:
     if readiness_labels_dropped(ctx):
         path = "configuration.kubernetes.node_readiness_label"
-        problem, cure = "is overridden by spec.nodeAffinity", "set node_readiness_label_merge to AND or OR"
-        yield Notice("ReadinessLabelsIgnored", Fault(path, problem, cure))
+        problem, fix = "is overridden by spec.nodeAffinity", "set node_readiness_label_merge to AND or OR"
+        yield Notice("ReadinessLabelsIgnored", Fault(path, problem, fix))
     for index, constraint in enumerate(ctx.postgresql.spec.topology_spread_constraints or ()):
         if not constraint.get("labelSelector"):
             path, problem = f"spec.topologySpreadConstraints[{index}]", "has no labelSelector and so matches no pod"
@@ -108,8 +108,8 @@ OPTIONS = "configuration.kubernetes"
 def pod_security(ctx: Context) -> Iterator[Notice]:
     if is_kept_as_it_was(ctx):
         problem = "does not apply to this cluster, which was taken over from another operator"
-        cure = "set spec.podSecurityRestricted to true when image and volumes are ready for it, or to false"
-        yield Notice("PodSecurityKept", Fault(f"{OPTIONS}.pod_security_restricted", problem, cure))
+        fix = "set spec.podSecurityRestricted to true when image and volumes are ready for it, or to false"
+        yield Notice("PodSecurityKept", Fault(f"{OPTIONS}.pod_security_restricted", problem, fix))
     if not is_restricted(ctx):
         return
     for option in overruled(ctx):

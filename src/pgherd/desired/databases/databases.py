@@ -54,10 +54,10 @@ def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
         elif len(name) > _LONGEST_NAME:
             faults.append(Fault(path, f"longer than {_LONGEST_NAME} characters", "choose a shorter name"))
         elif owner not in roles.roles:
-            cure = f"add {owner} to spec.users"
+            fix = f"add {owner} to spec.users"
             similar = similar_role(owner, roles)
-            cure = f"did you mean {similar}? Otherwise {cure}" if similar else cure
-            faults.append(Fault(path, "the owner is not a role of this cluster", cure, owner))
+            fix = f"did you mean {similar}? Otherwise {fix}" if similar else fix
+            faults.append(Fault(path, "the owner is not a role of this cluster", fix, owner))
         else:
             databases.append(DesiredDatabase(name, owner, path))
     named = {database.name for database in databases}

@@ -82,8 +82,8 @@ def infrastructure_roles(config: OperatorConfiguration, sources: Mapping[str, Ro
             unread.append(str(complaints[-1]))
             continue
         if source.secret is None:
-            cure = "create it, or correct the name in the configuration"
-            complaints.append(Fault(SUBJECT, f"Secret {definition.secretname} does not exist", cure))
+            fix = "create it, or correct the name in the configuration"
+            complaints.append(Fault(SUBJECT, f"Secret {definition.secretname} does not exist", fix))
             continue
         roles.update(_of_definition(definition, source, complaints))
     return InfrastructureRoles(roles, tuple(dict.fromkeys(complaints)), "; ".join(dict.fromkeys(unread)))

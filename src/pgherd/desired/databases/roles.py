@@ -231,12 +231,12 @@ def _with_password(
     elif not credential.password or "\0" in credential.password.reveal():
         # PostgreSQL stores no password then, and the role would be altered in every pass.
         secret = secret_name(ctx, role.name)
-        problem, cure = "empty, or with a NUL byte", "write a password, or delete the Secret to get a new one"
-        faults.append(Fault(f"Secret/{secret} data.password", problem, cure))
+        problem, fix = "empty, or with a NUL byte", "write a password, or delete the Secret to get a new one"
+        faults.append(Fault(f"Secret/{secret} data.password", problem, fix))
         yield role
     elif credential.username != role.name and credential.username in taken:
-        problem, cure = "is the name of another role", f"write {role.name}, or delete the Secret to get a new one"
-        faults.append(Fault(f"Secret/{secret_name(ctx, role.name)} data.username", problem, cure, credential.username))
+        problem, fix = "is the name of another role", f"write {role.name}, or delete the Secret to get a new one"
+        faults.append(Fault(f"Secret/{secret_name(ctx, role.name)} data.username", problem, fix, credential.username))
         yield role
     else:
         logins, following = {credential.username: credential.password}, credential.next_login

@@ -140,8 +140,8 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
     kind = KINDS.get(name.lower())
     if kind is None:
         near = nearest(name.lower(), KINDS)
-        cure = f"did you mean {near}?" if near else "remove it"
-        return Fault(path, "is not a PostgreSQL parameter and is ignored", cure)
+        fix = f"did you mean {near}?" if near else "remove it"
+        return Fault(path, "is not a PostgreSQL parameter and is ignored", fix)
     if _can_be_read(kind, value):
         return None
     meant = _meant(kind, value)

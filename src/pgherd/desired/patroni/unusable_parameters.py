@@ -48,8 +48,8 @@ Written = Mapping[str, tuple[str, str]]
 """Name in lower case → name as written, and value."""
 
 
-def _unusable(name: str, value: str, problem: str, cure: str) -> Unusable:
-    return Unusable(frozenset({name}), Fault(f"{PARAMETERS}.{name}", problem, cure, shown(value)))
+def _unusable(name: str, value: str, problem: str, fix: str) -> Unusable:
+    return Unusable(frozenset({name}), Fault(f"{PARAMETERS}.{name}", problem, fix, shown(value)))
 
 
 def _wal_sizes(ctx: Context, written: Written) -> Iterator[Unusable]:
@@ -92,8 +92,8 @@ def _memory(ctx: Context, written: Written) -> Iterator[Unusable]:
     available = sum(parse(limit) for kind, limit in limits.items() if kind != "cpu")
     if size >= available:
         problem = f"does not fit into the memory of the pod (its limit is {limits['memory']})"
-        cure = "write about a quarter of the limit, or raise spec.resources.limits.memory"
-        yield _unusable(name, value, problem, cure)
+        fix = "write about a quarter of the limit, or raise spec.resources.limits.memory"
+        yield _unusable(name, value, problem, fix)
 
 
 def _encryption(written: Written) -> Iterator[Unusable]:

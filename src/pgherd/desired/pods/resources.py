@@ -160,7 +160,7 @@ def _readable(ctx: Context, text: str, path: str) -> str:
         return canonical(text)
     except ValueError:
         raise ctx.fault(
-            path, "is not a Kubernetes quantity", cure="write it like 500m, 2 or 512Mi", value=text
+            path, "is not a Kubernetes quantity", fix="write it like 500m, 2 or 512Mi", value=text
         ) from None
 
 

@@ -132,7 +132,7 @@ def _root_fault(ctx: Context) -> Exception:
     return ctx.fault(
         "spec.spiloRunAsUser" if in_manifest else "configuration.kubernetes.spilo_runasuser",
         "is root, and pods that pass the restricted Pod Security Standard do not run as root",
-        cure="remove it, or set spec.podSecurityRestricted to false",
+        fix="remove it, or set spec.podSecurityRestricted to false",
         value="0",
     )
 

@@ -70,7 +70,7 @@ def _from_manifest(ctx: Context) -> Iterator[Manifest]:
     for index, sidecar in enumerate(ctx.postgresql.spec.sidecars or ()):
         path = f"spec.sidecars[{index}]"
         if not sidecar.image:
-            raise ctx.fault(f"{path}.image", "is missing", cure="name the image of the sidecar")
+            raise ctx.fault(f"{path}.image", "is missing", fix="name the image of the sidecar")
         yield present(
             {
                 "name": sidecar.name or f"sidecar-{index}",

@@ -117,7 +117,7 @@ def _init_containers(ctx: Context) -> list[Manifest]:
     for index, container in enumerate(containers):
         for key in ("name", "image"):
             if not container.get(key):
-                raise ctx.fault(f"spec.initContainers[{index}].{key}", "is missing", cure="give it a value")
+                raise ctx.fault(f"spec.initContainers[{index}].{key}", "is missing", fix="give it a value")
     return [with_security(ctx, container) for container in containers]
 
 
@@ -134,7 +134,7 @@ def claim_spec(ctx: Context) -> Manifest:
         size = canonical(volume.size)
     except ValueError:
         raise ctx.fault(
-            "spec.volume.size", "is not a Kubernetes quantity", cure="write it like 10Gi", value=volume.size
+            "spec.volume.size", "is not a Kubernetes quantity", fix="write it like 10Gi", value=volume.size
         ) from None
     return present(
         {
@@ -165,7 +165,7 @@ def _pod_management_policy(ctx: Context) -> str:
         raise ctx.fault(
             "configuration.kubernetes.pod_management_policy",
             "is unknown",
-            cure="choose ordered_ready or parallel",
+            fix="choose ordered_ready or parallel",
             value=policy,
         )
     return _POD_MANAGEMENT[policy]
@@ -176,7 +176,7 @@ def _refuse_overwritten_selector(ctx: Context) -> None:
         raise ctx.fault(
             f"metadata.labels[{key}]",
             "is an inherited label and would replace a label that selects the pods",
-            cure="take the key out of inherited_labels or remove the label from the resource",
+            fix="take the key out of inherited_labels or remove the label from the resource",
             value=value,
         )
 
@@ -191,4 +191,4 @@ def _refuse_disabled_containers(ctx: Context) -> None:
         ("spec.sidecars", spec.sidecars, "enable_sidecars", kubernetes.enable_sidecars),
     ):
         if containers and enabled is False:
-            raise ctx.fault(path, f"is switched off by {option}", cure="remove it or switch the option on")
+            raise ctx.fault(path, f"is switched off by {option}", fix="remove it or switch the option on")

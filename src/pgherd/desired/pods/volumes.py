@@ -122,7 +122,7 @@ def _additional_volumes(ctx: Context) -> list[Placement]:
             raise ctx.fault(
                 f"spec.additionalVolumes[{index}].volumeSource",
                 "names no kind of volume",
-                cure="see `kubectl explain pod.spec.volumes`",
+                fix="see `kubectl explain pod.spec.volumes`",
             )
         targets = frozenset(volume.target_containers or (POSTGRES,))
         mount = {
@@ -175,6 +175,6 @@ def _refuse_ambiguous_names(ctx: Context, placements: Sequence[Placement]) -> No
             raise ctx.fault(
                 "spec.additionalVolumes",
                 "two different volumes of the pod have the same name",
-                cure="rename the additional volume; the pod has pgdata, dshm, postgresql-run, writable-* and Secrets",
+                fix="rename the additional volume; the pod has pgdata, dshm, postgresql-run, writable-* and Secrets",
                 value=name,
             )
