@@ -46,12 +46,12 @@ class DyingStore:
         pieces: Iterator[bytes] = self._call(self._store.read, name, start, length)
         return pieces
 
-    def look(self, name: str) -> StoredObject | None:
-        stored: StoredObject | None = self._call(self._store.look, name)
+    def stat(self, name: str) -> StoredObject | None:
+        stored: StoredObject | None = self._call(self._store.stat, name)
         return stored
 
-    def folder(self, name: str) -> Listing:
-        listing: Listing = self._call(self._store.folder, name)
+    def listing(self, name: str) -> Listing:
+        listing: Listing = self._call(self._store.listing, name)
         return listing
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:

@@ -19,7 +19,7 @@ import yaml
 
 from api_client import Api, eventually
 from localkube.node import limited_volumes, processes
-from localkube.node.volumes import claim_folder
+from localkube.node.volumes import claim_directory
 from operator_account import OPERATOR, Account, Granted, helm, render
 from pgherd.cli.local import home as local_home
 from platforms import CONFIGURATION, Platform, merged, operator_environment
@@ -91,7 +91,7 @@ class LocalkubePlatform(Platform):
     def volume(self, pod: str) -> Path:
         """The folder that a member's volume is."""
         claim = self.api.get(f"{self.core}/persistentvolumeclaims/pgdata-{pod}")
-        return claim_folder(self.home, claim)
+        return claim_directory(self.home, claim)
 
     def pids(self, pod: str) -> dict[int, str]:
         status = self.api.get(f"{self.core}/pods/{pod}")["status"]

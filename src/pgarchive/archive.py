@@ -14,9 +14,9 @@ from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.contents import Contents, segment_size_of
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import (
-    BACKUP_FOLDER,
+    BACKUP_DIRECTORY,
     SENTINEL_SUFFIX,
-    WAL_FOLDER,
+    WAL_DIRECTORY,
     BackupName,
     Segment,
     Timeline,
@@ -56,14 +56,16 @@ def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Ar
 
 def backups(archive: Archive) -> tuple[Backup, ...]:
     """All base backups that were completed, oldest first. Raises Unavailable, Damaged."""
-    stored = [found for found in archive.store.folder(BACKUP_FOLDER).objects if found.name.endswith(SENTINEL_SUFFIX)]
+    stored = [
+        found for found in archive.store.listing(BACKUP_DIRECTORY).objects if found.name.endswith(SENTINEL_SUFFIX)
+    ]
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
         found = threads.map(lambda sentinel: _backup(archive, sentinel), stored)
         return tuple(sorted(filter(None, found), key=lambda backup: (backup.finished, backup.finish_lsn)))
 
 
 def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
-    name = stored.name.removeprefix(f"{BACKUP_FOLDER}/").removesuffix(SENTINEL_SUFFIX)
+    name = stored.name.removeprefix(f"{BACKUP_DIRECTORY}/").removesuffix(SENTINEL_SUFFIX)
     metadata = None
     try:
         document = archive.read(stored.name)
@@ -77,14 +79,14 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
         raise Damaged(f"{stored.name}: {error}") from None
 
 
-def look(archive: Archive) -> Contents:
+def read_contents(archive: Archive) -> Contents:
     """Everything that a choice or a deletion has to know. Raises Unavailable, Damaged."""
     found = backups(archive)
     size = segment_size_of(found)
     segments: dict[Segment, datetime] = {}
     timelines: dict[int, Timeline] = {}
-    for stored in archive.store.tree(WAL_FOLDER):
-        plain, _ = split_name(stored.name.removeprefix(f"{WAL_FOLDER}/"))
+    for stored in archive.store.tree(WAL_DIRECTORY):
+        plain, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         if is_segment(plain):
             # Segments may be smaller than the usual ones, which only a backup tells.
             with contextlib.suppress(ValueError):

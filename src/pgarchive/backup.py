@@ -21,7 +21,7 @@ from pgarchive.archive import Archive, backups
 from pgarchive.codec import Codec
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
-from pgarchive.names import BACKUP_FOLDER, BackupName, Segment, Timeline
+from pgarchive.names import BACKUP_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.numbers import number
 from pgarchive.sentinel import Backup
 from pgarchive.server import Identity, ServerError
@@ -118,7 +118,7 @@ def _renew_restart_point(
 ) -> None:
     used = [one.finish_lsn for one in stored if one.system_identifier == identity.system_identifier][-1:]
     # A backup that was killed keeps its name reserved.
-    names = {path.rpartition("/")[2] for path in archive.store.folder(BACKUP_FOLDER).folders}
+    names = {path.rpartition("/")[2] for path in archive.store.listing(BACKUP_DIRECTORY).directories}
     for unfinished in names - {one.name for one in stored}:
         with suppress(ValueError):
             used.append(Segment.parse(BackupName.parse(unfinished).start, identity.segment_size).start)
@@ -169,7 +169,7 @@ def parent_of(
 def has_one_key(archive: Archive, parent: Backup) -> bool:
     """Whether an increment and its parent can be restored with one key, or without any. Raises Unavailable."""
     folder, codec = f"{BackupName.parse(parent.name).folder}/tar_partitions", archive.codec
-    smallest = min(archive.store.folder(folder).objects, key=lambda part: part.size, default=None)
+    smallest = min(archive.store.listing(folder).objects, key=lambda part: part.size, default=None)
     if smallest is None:
         return False
 

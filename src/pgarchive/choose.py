@@ -22,7 +22,7 @@ class Target:
     """Where recovery shall end. Without ``time``, ``lsn`` and ``immediate``: at the end of the archived WAL.
 
     ``timeline``: its number, None for the newest. ``immediate``: as soon as the backup is consistent. For a restore
-    point (``name``) or a ``transaction`` the choice needs its position in ``lsn``, which ``pgarchive.moments`` looks
+    point (``name``) or a ``transaction`` the choice needs its position in ``lsn``, which ``target_search`` looks
     up. ``inclusive``: whether what happened exactly there is still part of the result.
     """
 

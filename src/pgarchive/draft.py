@@ -60,7 +60,7 @@ class Draft:
         self._may_exist = False
 
     def __enter__(self) -> Self:
-        if self._archive.store.look(self.name.sentinel):
+        if self._archive.store.stat(self.name.sentinel):
             raise AlreadyStored(
                 f"{self.name} is in the archive already, and the server has made no checkpoint since:"
                 " a new backup would start at the same place"

@@ -11,8 +11,8 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-WAL_FOLDER = "wal_005"
-BACKUP_FOLDER = "basebackups_005"
+WAL_DIRECTORY = "wal_005"
+BACKUP_DIRECTORY = "basebackups_005"
 SENTINEL_SUFFIX = "_backup_stop_sentinel.json"
 
 SEGMENT_SIZE = 16 * 1024 * 1024
@@ -186,12 +186,12 @@ class BackupName:
     @property
     def sentinel(self) -> str:
         """The object without which there is no backup."""
-        return f"{BACKUP_FOLDER}/{self}{SENTINEL_SUFFIX}"
+        return f"{BACKUP_DIRECTORY}/{self}{SENTINEL_SUFFIX}"
 
     @property
     def folder(self) -> str:
         """Everything else of the backup is below it."""
-        return f"{BACKUP_FOLDER}/{self}"
+        return f"{BACKUP_DIRECTORY}/{self}"
 
     def __str__(self) -> str:
         return (

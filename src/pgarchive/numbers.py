@@ -31,7 +31,7 @@ NUMBERS: Mapping[str, Number] = {
     "LOGICAL_BACKUP_CONNECT_RETRIES": Number(10, 1),
 }
 SCHEDULE = "BACKUP_SCHEDULE"
-USUAL_SCHEDULE = "0 1 * * *"
+DEFAULT_SCHEDULE = "0 1 * * *"
 SHORTHANDS = {"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0"}
 _LIMITS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 """Of minute, hour, day of the month, month and day of the week."""
@@ -60,7 +60,7 @@ def seconds(variables: Mapping[str, str], name: str, default: float) -> float:
 
 def schedule(variables: Mapping[str, str]) -> str:
     """The five fields of :data:`SCHEDULE`. Raises ConfigurationError for what is certainly no schedule."""
-    text = (variables.get(SCHEDULE) or "").strip() or USUAL_SCHEDULE
+    text = (variables.get(SCHEDULE) or "").strip() or DEFAULT_SCHEDULE
     fields = SHORTHANDS.get(text, text).split()
     if len(fields) != len(_LIMITS) or not all(map(_is_field, fields, _LIMITS)):
         raise ConfigurationError(SCHEDULE, f"is {text!r}", "write five fields as in 0 1 * * *, which is 01:00 UTC")

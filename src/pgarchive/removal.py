@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pgarchive.archive import Archive
 from pgarchive.codec import split_name
 from pgarchive.contents import Contents
-from pgarchive.names import BACKUP_FOLDER, WAL_FOLDER, BackupName, Segment, is_segment
+from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, BackupName, Segment, is_segment
 from pgarchive.retention import Deletion, rubbish
 
 logger = logging.getLogger(__name__)
@@ -31,8 +31,8 @@ def remove(archive: Archive, contents: Contents, deletion: Deletion) -> None:
 def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
     """The segments' objects, and what bears a segment's name: partial ones and labels of backups."""
     gone = set(deletion.segments)
-    for stored in archive.store.tree(WAL_FOLDER) if gone else ():
-        name, _ = split_name(stored.name.removeprefix(f"{WAL_FOLDER}/"))
+    for stored in archive.store.tree(WAL_DIRECTORY) if gone else ():
+        name, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         try:
             segment = Segment.parse(name[:24], contents.segment_size)
         except ValueError:
@@ -43,12 +43,12 @@ def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> It
             yield stored.name
 
 
-def remove_rubbish(archive: Archive, contents: Contents) -> None:
+def remove_garbage(archive: Archive, contents: Contents) -> None:
     """What backups left that never came to their end. Raises Unavailable."""
     newest = {}
-    for folder in archive.store.folder(BACKUP_FOLDER).folders:
+    for folder in archive.store.listing(BACKUP_DIRECTORY).directories:
         if times := [stored.modified for stored in archive.store.tree(folder)]:
-            newest[folder.removeprefix(f"{BACKUP_FOLDER}/")] = max(times)
+            newest[folder.removeprefix(f"{BACKUP_DIRECTORY}/")] = max(times)
     for name in rubbish(newest, contents.by_name.keys()):
-        archive.store.delete([stored.name for stored in archive.store.tree(f"{BACKUP_FOLDER}/{name}")])
+        archive.store.delete([stored.name for stored in archive.store.tree(f"{BACKUP_DIRECTORY}/{name}")])
         logger.info("deleted the unfinished %s", name)

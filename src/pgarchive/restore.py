@@ -80,7 +80,7 @@ class _Selection:
 
     whole: Collection[str] | None = None
     changed: Collection[str] = ()
-    folders: bool = True
+    directories: bool = True
 
 
 def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Options) -> None:
@@ -96,7 +96,7 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     progress = Progress(f"restoring {newest.name}", sum(backup.compressed_size for backup in chain))
     unpacking = _Unpacking(data, progress)
     for backup, selection in zip(chain, _select(archive, chain), strict=True):
-        stored = archive.store.folder(f"{BackupName.parse(backup.name).folder}/tar_partitions").objects
+        stored = archive.store.listing(f"{BackupName.parse(backup.name).folder}/tar_partitions").objects
         if not stored:
             raise Damaged(f"{backup.name} has no files in the archive")
         parts = [part for part in stored if not _is_last(part)]
@@ -134,11 +134,11 @@ def _prepare(data: Path, backup: Backup, places: Mapping[str, Path]) -> None:
     """An empty data directory with links to empty tablespaces, and the mark."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     unfinished = (data / MARK).exists()
-    folders = {space.oid: places.get(space.oid, Path(space.location)) for space in backup.tablespaces}
+    directories = {space.oid: places.get(space.oid, Path(space.location)) for space in backup.tablespaces}
     # What the earlier try wrote to. Another folder of a tablespace may belong to a living server.
     ours = [data.resolve(), *(link.resolve() for link in (data / "pg_tblspc").glob("*"))]
     # The data directory last: the mark in it is all that allows to empty the others.
-    for folder in (*folders.values(), data):
+    for folder in (*directories.values(), data):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         if unfinished and folder.resolve() in ours:
             _empty(folder)
@@ -147,7 +147,7 @@ def _prepare(data: Path, backup: Backup, places: Mapping[str, Path]) -> None:
     (data / MARK).touch()
     for name in _SERVER_FOLDERS:
         (data / name).mkdir(mode=0o700, exist_ok=True)
-    for oid, folder in folders.items():
+    for oid, folder in directories.items():
         (data / "pg_tblspc" / oid).symlink_to(folder)
 
 
@@ -179,7 +179,7 @@ def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
                 older.add(name)
         if needed is not None and (lost := needed - whole - older):
             raise Damaged(f"{backup.name} lacks {min(lost)} and {len(lost) - 1} more files that newer backups refer to")
-        selections.insert(0, _Selection(whole, changed, folders=backup is chain[-1]))
+        selections.insert(0, _Selection(whole, changed, directories=backup is chain[-1]))
         needed = older
     if needed:
         raise Damaged(f"{chain[0].name} is no full backup")
@@ -211,7 +211,7 @@ class _Unpacking:
             if ".." in file.split("/"):
                 raise Damaged(f"{name} has a file outside of the data directory: {member.name}")
             if member.isdir():
-                if selection.folders:
+                if selection.directories:
                     self._folder(self._data / file, member.mode)
             elif file == CONTROL:
                 self.control = reader.exactly(member.size)

@@ -122,13 +122,13 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
             yield segment
 
 
-def rubbish(folders: Mapping[str, datetime], backups: Collection[str]) -> Sequence[str]:
-    """Folders of backups that never came to their end. ``folders`` has the newest time in each.
+def rubbish(directories: Mapping[str, datetime], backups: Collection[str]) -> Sequence[str]:
+    """Folders of backups that never came to their end. ``directories`` has the newest time in each.
 
     Those of the last day may belong to a backup that is being made. The day ends with the newest of these times, which
     are the store's: the clock here may be ahead.
     """
-    end = max(folders.values(), default=None)
+    end = max(directories.values(), default=None)
     return [
-        name for name, newest in folders.items() if end and name not in backups and end - newest > timedelta(days=1)
+        name for name, newest in directories.items() if end and name not in backups and end - newest > timedelta(days=1)
     ]

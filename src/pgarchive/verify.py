@@ -46,7 +46,7 @@ def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
     except Missing:
         # WAL-G writes none.
         checksums = None
-    parts = [part.name for part in archive.store.folder(f"{folder}/tar_partitions").objects]
+    parts = [part.name for part in archive.store.listing(f"{folder}/tar_partitions").objects]
     endings = {"backup_label": incremental.reference(backup.parent)} if backup.parent else {}
     with ThreadPoolExecutor(threads, "verify") as pool:
         results = list(pool.map(lambda part: _part(archive, part, checksums, endings), parts))

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
-from pgarchive.names import BACKUP_FOLDER, SENTINEL_SUFFIX, WAL_FOLDER, is_wal_file
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, is_wal_file
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, open_store
 
 _LONG_HEADER = struct.Struct("<HHIQIIQ")
@@ -48,7 +48,7 @@ class WalArchive:
         """
         if not is_wal_file(file.name):
             raise ArchiveError(f"{file.name} is not the name of a WAL file")
-        name = f"{WAL_FOLDER}/{file.name}{self._codec.suffix}"
+        name = f"{WAL_DIRECTORY}/{file.name}{self._codec.suffix}"
         try:
             self._store.create(name, self._codec.encode(_pieces(file)))
         except AlreadyStored:
@@ -101,7 +101,7 @@ class WalArchive:
 
     def has(self, name: str) -> bool:
         """Whether this file is archived. Raises Unavailable."""
-        return any(self._store.look(stored) for stored in self._codec.names(f"{WAL_FOLDER}/{name}"))
+        return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
 
     def require_answer(self, seconds: float) -> None:
         """Raises Unavailable when the store does not answer within that time."""
@@ -110,7 +110,7 @@ class WalArchive:
         def ask() -> None:
             try:
                 with contextlib.suppress(Refused):
-                    self._store.look(f"{WAL_FOLDER}/is-anybody-there")
+                    self._store.stat(f"{WAL_DIRECTORY}/is-anybody-there")
                 answer.set_result(None)
             except Exception as error:  # For the thread that waits.
                 answer.set_exception(error)
@@ -123,17 +123,17 @@ class WalArchive:
 
     def has_backups(self) -> bool:
         """Whether there is a base backup, from which WAL leads on. Raises Unavailable."""
-        return any(stored.name.endswith(SENTINEL_SUFFIX) for stored in self._store.folder(BACKUP_FOLDER).objects)
+        return any(stored.name.endswith(SENTINEL_SUFFIX) for stored in self._store.listing(BACKUP_DIRECTORY).objects)
 
     def names(self, after: str = "") -> Iterator[str]:
         """The archived files whose names are greater than ``after``, sorted. Raises Unavailable."""
         # After the folder's own name SeaweedFS 4.18 lists nothing.
-        for stored in self._store.tree(WAL_FOLDER, f"{WAL_FOLDER}/{after}" if after else ""):
-            yield split_name(stored.name.removeprefix(f"{WAL_FOLDER}/"))[0]
+        for stored in self._store.tree(WAL_DIRECTORY, f"{WAL_DIRECTORY}/{after}" if after else ""):
+            yield split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))[0]
 
     def _open(self, name: str) -> tuple[str, Iterator[bytes]]:
         """The object that holds this file, whatever its compression, and its stored bytes."""
-        for candidate in self._codec.names(f"{WAL_FOLDER}/{name}"):
+        for candidate in self._codec.names(f"{WAL_DIRECTORY}/{name}"):
             with contextlib.suppress(Missing):
                 return candidate, self._store.read(candidate)
         raise Missing(f"{name} is not in {self}")

@@ -6,7 +6,7 @@ import pytest
 from obstore.exceptions import AlreadyExistsError, GenericError, PermissionDeniedError
 
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
-from pgarchive.store.answers import Elsewhere, NotSupported, Passing, UploadGone, meaning
+from pgarchive.store.errors import Elsewhere, NotSupported, Passing, UploadGone, meaning
 
 
 def answer(status: int, code: str = "") -> str:

@@ -19,7 +19,7 @@ from pgarchive.archiver import service as archiver_service
 from pgarchive.archiver import trouble
 from pgarchive.archiver.disk import Volume
 from pgarchive.archiver.service import Service
-from pgarchive.archiver.wal_folder import WalFolder
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.codec import codec_of
 from pgarchive.errors import ForeignContent, Unavailable
 from pgarchive.names import SEGMENT_SIZE
@@ -80,7 +80,7 @@ def test_no_wal_goes_where_the_history_of_its_timeline_is_refused(data: Path, va
 
 def test_marks_of_an_earlier_process_count_for_nothing(data: Path, variables: dict[str, str]) -> None:
     """The volume may be a copy, and belong to another cluster now."""
-    folder = WalFolder(data, str(open_store(variables)))
+    folder = WalDirectory(data, str(open_store(variables)))
     folder.mark(WAITING[-1])
     Service.of(data, variables).push(WAITING[-1])
     assert WAITING[-1] in names(variables)
@@ -255,7 +255,7 @@ def test_killed_at_any_call_it_loses_nothing(
         if survives(copy, place, fatal, after=after):
             assert fatal > len(WAITING)
             break
-        folder = WalFolder(copy, str(open_store(place)))
+        folder = WalDirectory(copy, str(open_store(place)))
         confirmed = {file.stem for file in (copy / "pg_wal" / "archive_status").glob("*.done")}
         assert confirmed | set(filter(folder.is_marked, WAITING)) <= set(names(place))
         assert survives(copy, place)

@@ -12,8 +12,8 @@ import pytest
 
 from archive.databases import Database, place, restore_command
 from archive.extent import only_in_all
-from pgarchive import moments, recovery, restore
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive import recovery, restore, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.names import parse_lsn
 
@@ -43,7 +43,7 @@ def archive_of(name: str) -> Archive:
 def recover(name: str, target: Target, database: Database, wanted: Choice | None = None) -> Choice:
     """Restore, start and wait for the end of recovery; the server runs then."""
     archive = archive_of(name)
-    found = moments.find(archive, look(archive), target)
+    found = target_search.find(archive, read_contents(archive), target)
     assert not isinstance(found, Impossible), found
     choice, limit = found
     places = {space.oid: database.folder / space.oid for space in choice.chain[-1].tablespaces}
@@ -105,21 +105,21 @@ def test_a_name_and_the_ends_of_both_timelines(target: Target, ids: list[int]) -
 
 def test_a_moment_before_the_increment_needs_the_full_backup() -> None:
     moment = EXPECTED[CHAIN]["moments"][0]
-    choice = choose(look(archive_of(CHAIN)), Target(time=datetime.fromisoformat(moment["time"])))
+    choice = choose(read_contents(archive_of(CHAIN)), Target(time=datetime.fromisoformat(moment["time"])))
     assert isinstance(choice, Choice)
     assert [backup.name for backup in choice.chain] == ["base_000000010000000000000002"]
 
 
 def test_a_transaction_is_found_by_its_number_of_64_bits() -> None:
     archive = archive_of(CHAIN)
-    answer = moments.find(archive, look(archive), Target(transaction=746 + 2**32))
+    answer = target_search.find(archive, read_contents(archive), Target(transaction=746 + 2**32))
     assert not isinstance(answer, Impossible), answer
 
 
 def test_a_second_try_empties_no_folder_but_those_of_the_first(tmp_path: Path) -> None:
     """Somebody forgets to say again where the tablespace goes, and its former place belongs to the living server."""
     archive = archive_of("zstd-tablespace-pg18")
-    (backup,) = look(archive).backups
+    (backup,) = read_contents(archive).backups
     (oid,) = (space.oid for space in backup.tablespaces)
     data, first, living = (tmp_path / name for name in ("data", "first", "living"))
     restore.restore(archive, [backup], data, restore.Options(places={oid: first}, sync=False))

@@ -18,14 +18,14 @@ from api_client import eventually
 from archive.databases import Database, Source, place, restore_command, source
 from archive.extent import only_in_all
 from pgarchive import backup, full, recovery, restore, sentinel, server, tar
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.backup import NotArchived
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.full import Options
-from pgarchive.moments import find
 from pgarchive.progress import listening
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
+from pgarchive.target_search import find
 from pgarchive.verify import problems
 from pgherd_instance.data.replay import reporting_progress
 
@@ -36,7 +36,7 @@ FULL = backup.Policy(increments=0, copy=SMALL_PARTS)
 
 
 def restored(source: Source, target: Target, database: Database, places: dict[str, Path] | None = None) -> Choice:
-    choice = choose(look(source.archive), target)
+    choice = choose(read_contents(source.archive), target)
     assert isinstance(choice, Choice), choice
     restore.restore(source.archive, choice.chain, database.data, restore.Options(places=places or {}, sync=False))
     return choice
@@ -53,7 +53,7 @@ def test_a_full_backup_is_proved_and_starts(major: int) -> None:
             connection.execute("DELETE FROM event WHERE n > 10")
             connection.execute("SELECT pg_switch_wal()")
         folder = f"basebackups_005/{made.name}/tar_partitions"
-        assert len(original.archive.store.folder(folder).objects) > 4
+        assert len(original.archive.store.listing(folder).objects) > 4
         # Other programs store these files, and earlier versions did in increments.
         signals = [tar.small_file(f"/{name}", b"") for name in ("standby.signal", "recovery.signal", "postmaster.pid")]
         original.archive.store.write(f"{folder}/part_099.tar", [*signals, tar.END])
@@ -80,7 +80,7 @@ def test_an_object_store_gives_back_what_it_got(variables: dict[str, str]) -> No
         restore.restore(archive, [made], copy.data, restore.Options(sync=False))
         proof = copy.program("pg_verifybackup", "--no-parse-wal", copy.data)
         assert proof.returncode == 0, proof.stderr
-        found = [problem for problem in problems(archive, look(archive), made, 2) if "WAL file" not in problem]
+        found = [problem for problem in problems(archive, read_contents(archive), made, 2) if "WAL file" not in problem]
         assert found == []
 
 
@@ -91,8 +91,8 @@ _NOT_COMPARED = {"pg_control", "pg_internal.init", "backup_manifest", "postmaste
 
 def relations(data: Path) -> dict[str, bytes]:
     """All files of databases and shared catalogues, with those in tablespaces."""
-    folders = [data / "base", data / "global", *(data / "pg_tblspc").iterdir()]
-    files = (file for folder in folders for file in folder.rglob("*") if file.is_file())
+    directories = [data / "base", data / "global", *(data / "pg_tblspc").iterdir()]
+    files = (file for folder in directories for file in folder.rglob("*") if file.is_file())
     return {str(file.relative_to(data)): file.read_bytes() for file in files if file.name not in _NOT_COMPARED}
 
 
@@ -130,7 +130,7 @@ def test_a_chain_is_the_idle_source_byte_for_byte(major: int) -> None:
             expected = relations(database.data)
 
         assert [entry.parent.name if entry.parent else None for entry in made] == [None, made[0].name, made[1].name]
-        assert [fault for entry in made for fault in problems(archive, look(archive), entry, 2)] == []
+        assert [fault for entry in made for fault in problems(archive, read_contents(archive), entry, 2)] == []
         choice = restored(original, Target(), copy, {made[0].tablespaces[0].oid: copy.folder / "space"})
         assert [entry.name for entry in choice.chain] == [entry.name for entry in made]
         actual = relations(copy.data)
@@ -200,7 +200,7 @@ def test_a_replica_makes_backups_and_goes_on_after_its_promotion() -> None:
                 assert second.parent is not None
                 assert second.parent.name == first.name
                 assert stored_files(archive, second).isdisjoint({"standby.signal", "log/of-the-server"})
-                faults = problems(archive, look(archive), second, 2)
+                faults = problems(archive, read_contents(archive), second, 2)
                 assert [fault for fault in faults if "WAL file" not in fault] == []
                 connection.execute("UPDATE event SET n = n - 1 WHERE n % 100 = 0")
                 again = backup.back_up(archive, replica.data, replica.conninfo, policy)
@@ -252,9 +252,9 @@ def test_the_first_backup_of_a_cluster_with_small_segments() -> None:
         database = original.database
         (original.root / "wal_005" / "000000010000000C00000F00").touch()
         with database.running(**original.archiving):
-            assert look(original.archive).backups == ()
+            assert read_contents(original.archive).backups == ()
             made = backup.back_up(original.archive, database.data, database.conninfo, FULL)
-        assert isinstance(choose(look(original.archive), Target(lsn=made.finish_lsn)), Choice)
+        assert isinstance(choose(read_contents(original.archive), Target(lsn=made.finish_lsn)), Choice)
 
 
 def test_a_backup_that_a_new_timeline_cuts_in_two_is_refused() -> None:
@@ -268,7 +268,7 @@ def test_a_backup_that_a_new_timeline_cuts_in_two_is_refused() -> None:
             with suppress(NotArchived):
                 policy = replace(FULL, primary="host=/led-before", wait=0)
                 backup.back_up(original.archive, replica.data, replica.conninfo, policy)
-            assert look(original.archive).backups
+            assert read_contents(original.archive).backups
 
             identity = server.identify(connection)
             started = server.start(connection, identity, "test")
@@ -359,7 +359,7 @@ def test_recovery_reports_how_much_wal_it_has_replayed() -> None:
                 connection.execute(f"CREATE TABLE {table} ()")
                 (last,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
             eventually((original.root / "wal_005" / last).exists, "the WAL is archived")
-            choice, _ = find(archive, look(archive), Target())
+            choice, _ = find(archive, read_contents(archive), Target())
         restore.restore(archive, choice.chain, copy.data, restore.Options())
         (copy.data / "recovery.signal").touch()
         stalling = f"while test %f = {last}; do sleep 1; done; {restore_command(original.root)}"

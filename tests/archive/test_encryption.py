@@ -13,7 +13,7 @@ import pytest
 from archive.databases import source
 from archive.timelines import full_backup
 from pgarchive import backup, tar
-from pgarchive.archive import look, open_archive
+from pgarchive.archive import open_archive, read_contents
 from pgarchive.codec import codec_of
 from pgarchive.encryption import MESSAGE, Libsodium
 from pgarchive.errors import ConfigurationError, Damaged, ForeignContent
@@ -115,9 +115,9 @@ def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) 
     shutil.copytree(Path(__file__).parent / "walg" / "lz4-chain-pg17", tmp_path / "archive")
     clear = {"WALG_FILE_PREFIX": str(tmp_path / "archive")}
     archive = open_archive({**clear, **SODIUM})
-    assert look(archive).newest_timeline.ancestors
+    assert read_contents(archive).newest_timeline.ancestors
     open_store(clear).write("wal_005/00000003.history.lz4", codec_of(OTHER).encode([b"2\t0/9000000\tx"]))
-    assert look(archive).newest_timeline.number == 2
+    assert read_contents(archive).newest_timeline.number == 2
     segment = tmp_path / "000000010000000000000005"
     open_archive(clear).wal.fetch(segment.name, segment)
     archive.wal.push(segment)

@@ -16,7 +16,7 @@ import pytest
 from archive.databases import Database, Source, place, source
 from archive.extent import ALL
 from pgarchive import full, restore, tar
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.codec import codec_of
 from pgarchive.data_directory import CONTROL
 from pgarchive.draft import Draft
@@ -90,10 +90,10 @@ def back_up(archive: Archive, database: Database) -> object:
 def test_a_killed_backup_is_none_or_whole(running: Source, after: bool) -> None:
     database, archive = running.database, running.archive
     for call in calls():
-        known = set(look(archive).by_name)
+        known = set(read_contents(archive).by_name)
         if not killed(archive, call, after, lambda store: back_up(store, database)):
             break
-        contents = look(archive)
+        contents = read_contents(archive)
         for name in contents.by_name.keys() - known:
             # Its last WAL file may still be on its way.
             found = [
@@ -103,14 +103,14 @@ def test_a_killed_backup_is_none_or_whole(running: Source, after: bool) -> None:
             ]
             assert found == []
     assert call > 10
-    assert len(look(archive).by_name) > len(known)
+    assert len(read_contents(archive).by_name) > len(known)
 
 
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 def test_a_killed_restore_cannot_start_and_is_repeated_in_place(running: Source, after: bool) -> None:
     archive = running.archive
     back_up(archive, running.database)
-    newest = look(archive).backups[-1]
+    newest = read_contents(archive).backups[-1]
     with place(17) as copy:
 
         def unpack(store: Archive, data: Path = copy.data) -> object:
@@ -145,10 +145,10 @@ class Speechless:
 
 def test_a_backup_whose_last_answer_is_lost_is_whole(running: Source) -> None:
     archive = running.archive
-    known = set(look(archive).by_name)
+    known = set(read_contents(archive).by_name)
     with pytest.raises(Unavailable):
         back_up(Archive(Speechless(archive.store), archive.codec), running.database)  # type: ignore[arg-type]
-    contents = look(archive)
+    contents = read_contents(archive)
     (name,) = contents.by_name.keys() - known
     assert [found for found in problems(archive, contents, contents.by_name[name], 2) if "WAL file" not in found] == []
 

@@ -73,7 +73,7 @@ def test_a_refused_setting_does_not_stop_a_server_that_may_sacrifice_its_archive
     with pytest.raises(ConfigurationError):
         push_one(segment, refused)
     push_one(segment, {**refused, disk.VARIABLE: disk.SACRIFICE})
-    assert (tmp_path / disk.STATE / disk.BACKUP_WANTED).exists()
+    assert (tmp_path / disk.STATE / disk.BACKUP_REQUEST).exists()
 
 
 @pytest.mark.parametrize("given", [KEY, base64.b64encode(KEY.encode()).decode()])
@@ -91,7 +91,7 @@ def test_objects_with_a_customers_key_are_read_with_it_only(scripted: tuple[Scri
     for name, text in content.items():
         store.write(name, [text])
         assert b"".join(store.read(name)) == text
-        assert store.look(name)
+        assert store.stat(name)
         with pytest.raises(Unavailable):
             b"".join(open_store(variables).read(name))
 
@@ -115,7 +115,7 @@ def test_each_upload_to_amazon_has_a_checksum(scripted: tuple[ScriptedStore, dic
         store.create("new", [b"2"])
         store.write("large", [bytes(20 << 20)])
     assert rule.met == 0
-    assert [stored.name for stored in store.folder("").objects] == ["large", "new", "small"]
+    assert [stored.name for stored in store.listing("").objects] == ["large", "new", "small"]
 
 
 def test_all_credentials_of_a_pod_at_amazon_are_passed_on() -> None:
@@ -213,4 +213,4 @@ def test_a_region_that_the_store_does_not_name(scripted: tuple[ScriptedStore, di
     proxy, variables = scripted
     proxy.meet(moved(""))
     with pytest.raises(Unavailable, match="set AWS_REGION"):
-        open_store(variables).look("one")
+        open_store(variables).stat("one")

@@ -67,13 +67,13 @@ def test_a_short_outage_is_not_noticed(scripted: Scripted, fault: Fault) -> None
     outage()
     assert b"".join(store.read("wal/one")) == b"1"
     outage()
-    stored = store.look("wal/one")
+    stored = store.stat("wal/one")
     assert stored is not None
     assert stored.size == 1
     outage()
     assert [found.name for found in store.tree("wal")] == ["wal/one", "wal/two"]
     outage()
-    assert len(store.folder("wal").objects) == 2
+    assert len(store.listing("wal").objects) == 2
     outage()
     store.delete(["wal/one", "wal/two"])
     assert list(store.tree("")) == []
@@ -117,13 +117,13 @@ def test_a_store_that_is_away_does_not_say_that_an_object_is_missing(scripted: S
     store = open_store(variables, patience=0.3)
     store.write("one", [b"1"])
     with proxy.meeting(fault):
-        for ask in (lambda: store.read("one"), lambda: store.look("one"), lambda: store.delete(["one"])):
+        for ask in (lambda: store.read("one"), lambda: store.stat("one"), lambda: store.delete(["one"])):
             with pytest.raises(Unavailable):
                 ask()
         with pytest.raises(Unavailable):
-            store.folder("")
+            store.listing("")
     with proxy.meeting(NO_KEY):
-        assert store.look("one") is None
+        assert store.stat("one") is None
         with pytest.raises(Missing):
             store.read("one")
 
@@ -157,7 +157,7 @@ def test_a_large_object_whose_last_answer_was_lost_is_stored(scripted: Scripted)
     assert b"".join(store.read("one")) == LARGE
     with pytest.raises(Unavailable, match="NoSuchUpload"):
         store.write("two", pieces(LARGE))
-    assert store.look("two") is None
+    assert store.stat("two") is None
 
 
 def test_many_objects_are_deleted_by_few_requests(scripted: Scripted) -> None:

@@ -130,8 +130,8 @@ def test_wal_of_an_older_timeline_goes_when_no_backup_leads_there() -> None:
 
 
 def test_an_unfinished_backup_is_rubbish_after_a_day() -> None:
-    folders = {"old": time_of(0), "young": time_of(20), "complete": time_of(0), "just made": time_of(30)}
-    assert rubbish(folders, {"complete", "just made"}) == ["old"]
+    directories = {"old": time_of(0), "young": time_of(20), "complete": time_of(0), "just made": time_of(30)}
+    assert rubbish(directories, {"complete", "just made"}) == ["old"]
     assert rubbish({}, ()) == []
 
 

@@ -13,7 +13,7 @@ from archive.databases import Source, source
 from aws import s3
 from google_storage import Storage
 from pgarchive import full
-from pgarchive.archive import look, open_archive
+from pgarchive.archive import open_archive, read_contents
 from pgarchive.verify import problems
 from rotating_identities import LIVE, ROLE, TENANT, Identity, blobs, identity
 from scripted_store import Call, Fault, ScriptedStore, scripted_store
@@ -50,7 +50,7 @@ def back_up(original: Source, store: ScriptedStore, known: Identity, variables: 
     with store.meeting(EXPIRED, when=is_outdated) as rule:
         archive = open_archive(store.in_front_of(variables))
         made = full.back_up(archive, original.database.data, original.database.conninfo, SMALL_PARTS)
-        faults = problems(archive, look(archive), made, 2)
+        faults = problems(archive, read_contents(archive), made, 2)
     assert [fault for fault in faults if "WAL file" not in fault] == []
     assert (rule.met, known.refused) == (0, [])
     assert known.given > 2 * LIVE

@@ -12,7 +12,7 @@ import pytest
 from pgarchive.errors import AlreadyStored, ConfigurationError, Missing, Unavailable
 from pgarchive.location import locate
 from pgarchive.store import Store, open_store
-from pgarchive.store.folder import INCOMING, FolderStore
+from pgarchive.store.directory import INCOMING, DirectoryStore
 
 LARGE = 20 << 20
 
@@ -34,7 +34,7 @@ def test_a_large_object_arrives_whole(store: Store) -> None:
     block = os.urandom(1 << 20)
     store.write("large", (block for _ in range(LARGE >> 20)))
     assert content(store, "large") == block * (LARGE >> 20)
-    stored = store.look("large")
+    stored = store.stat("large")
     assert stored is not None
     assert stored.size == LARGE
 
@@ -62,8 +62,8 @@ def test_of_many_creators_one_wins(store: Store) -> None:
 def test_an_object_that_is_not_there(store: Store) -> None:
     with pytest.raises(Missing):
         store.read("nothing")
-    assert store.look("nothing") is None
-    assert store.folder("nowhere").objects == ()
+    assert store.stat("nothing") is None
+    assert store.listing("nowhere").objects == ()
     assert list(store.tree("nowhere")) == []
     store.delete(["nothing"])
 
@@ -71,9 +71,9 @@ def test_an_object_that_is_not_there(store: Store) -> None:
 def test_listings_keep_to_their_folder(store: Store) -> None:
     for name in ("base/b/part", "base/b.json", "base/a/x/part", "base/c", "base2/d"):
         store.write(name, [b"."])
-    listing = store.folder("base")
+    listing = store.listing("base")
     assert [stored.name for stored in listing.objects] == ["base/b.json", "base/c"]
-    assert listing.folders == ("base/a", "base/b")
+    assert listing.directories == ("base/a", "base/b")
     names = ["base/a/x/part", "base/b.json", "base/b/part", "base/c"]
     assert sorted(stored.name for stored in store.tree("base")) == names
     store.delete(names[:3])
@@ -99,18 +99,18 @@ def test_content_that_fails_leaves_nothing(store: Store, size: int) -> None:
 
 
 def test_a_folder_that_is_not_mounted_is_no_empty_archive(tmp_path: Path) -> None:
-    store = FolderStore(tmp_path / "not-mounted")
+    store = DirectoryStore(tmp_path / "not-mounted")
     with pytest.raises(Unavailable, match="mount"):
         store.write("one", [b""])
     with pytest.raises(Unavailable, match="mount"):
-        store.folder("wal_005")
+        store.listing("wal_005")
     with pytest.raises(Unavailable, match="mount"):
         store.read("wal_005/one")
     assert not (tmp_path / "not-mounted").exists()
 
 
 def test_what_a_killed_writer_left_goes_a_day_later(tmp_path: Path) -> None:
-    store = FolderStore(tmp_path)
+    store = DirectoryStore(tmp_path)
     store.write("one", [b"1"])
     old, new = tmp_path / INCOMING / "old", tmp_path / INCOMING / "new"
     old.write_bytes(b"")

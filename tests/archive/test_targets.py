@@ -19,8 +19,8 @@ import pytest
 
 from archive.databases import START_SECONDS, Database, Source, place, restore_command, source
 from archive.extent import ALL
-from pgarchive import backup, moments, recovery, restore
-from pgarchive.archive import look
+from pgarchive import backup, recovery, restore, target_search
+from pgarchive.archive import read_contents
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.full import Options
@@ -109,7 +109,7 @@ def test_a_moment_under_load_comes_back_exactly(noted: tuple[Source, list[Noted]
     original, found = noted
     expected = found[number]
     archive = original.archive
-    answer = moments.find(archive, look(archive), expected.target)
+    answer = target_search.find(archive, read_contents(archive), expected.target)
     assert not isinstance(answer, Impossible), answer
     choice, target = answer
     assert target.time == expected.target.time
@@ -137,7 +137,7 @@ def archived(original: Source, name: str) -> Contents:
     while not original.archive.wal.has(name):
         assert time.monotonic() < deadline
         time.sleep(0.05)
-    return look(original.archive)
+    return read_contents(original.archive)
 
 
 def test_a_prepared_transaction_after_the_target_is_left_out(original: Source) -> None:
@@ -150,7 +150,7 @@ def test_a_prepared_transaction_after_the_target_is_left_out(original: Source) -
         connection.execute("PREPARE TRANSACTION 'mistake'")
         connection.execute("COMMIT PREPARED 'mistake'")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)
-    answer = moments.find(original.archive, archived(original, name), Target(time=moment))
+    answer = target_search.find(original.archive, archived(original, name), Target(time=moment))
     assert not isinstance(answer, Impossible), answer
     assert answer[1].time == moment
 
@@ -165,11 +165,11 @@ def test_a_moment_is_refused_whose_wal_is_still_on_its_way(original: Source) -> 
             current = current or name
     contents = archived(original, current)
     stored = contents.segments[Segment.parse(current)]
-    answer = moments.find(original.archive, contents, Target(time=stored))
+    answer = target_search.find(original.archive, contents, Target(time=stored))
     assert isinstance(answer, Impossible), answer
     assert name in answer.reason
     assert answer.nearest is not None
-    assert not isinstance(moments.find(original.archive, contents, answer.nearest), Impossible)
+    assert not isinstance(target_search.find(original.archive, contents, answer.nearest), Impossible)
 
 
 def test_what_is_archived_during_the_restore_is_left_out(original: Source) -> None:
@@ -178,7 +178,7 @@ def test_what_is_archived_during_the_restore_is_left_out(original: Source) -> No
         connection.execute("CREATE TABLE precious AS SELECT 1 AS n")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)
         contents = archived(original, name)
-        answer = moments.find(original.archive, contents, Target(time=contents.segments[Segment.parse(name)]))
+        answer = target_search.find(original.archive, contents, Target(time=contents.segments[Segment.parse(name)]))
         assert not isinstance(answer, Impossible), answer
         connection.execute("DROP TABLE precious")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)

@@ -11,7 +11,7 @@ import pytest
 from pgarchive.codec import codec_of
 from pgarchive.compression import METHODS
 from pgarchive.errors import ArchiveError, Damaged, ForeignContent, Missing
-from pgarchive.names import SEGMENT_SIZE, WAL_FOLDER, Segment, is_segment
+from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, Segment, is_segment
 from pgarchive.store import Store, open_store
 from pgarchive.wal import WalArchive, open_archive, system_identifier
 from postgresql_server import binaries
@@ -101,7 +101,7 @@ def test_of_two_partial_segments_the_first_one_stays(variables: dict[str, str], 
 def test_what_is_damaged_or_missing_is_never_put_in_place(store: Store, segment: Path, tmp_path: Path) -> None:
     archive = WalArchive(store, codec_of({}))
     archive.push(segment)
-    name, target = f"{WAL_FOLDER}/{FIRST}.lz4", tmp_path / "RECOVERYXLOG"
+    name, target = f"{WAL_DIRECTORY}/{FIRST}.lz4", tmp_path / "RECOVERYXLOG"
     stored = b"".join(store.read(name))
     for damaged in (stored[:-20], stored[:9000] + b"!" + stored[9001:]):
         store.write(name, [damaged])

@@ -12,7 +12,7 @@ import pytest
 
 from archive.timelines import contents, full_backup, time_of
 from pgarchive.choose import Choice, Target, choose
-from pgarchive.numbers import USUAL_SCHEDULE as SCHEDULE
+from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
 from pgherd_instance.archive import archive_status
 from pgherd_instance.archive.base_backups import (
     GRACE_PERIOD,

@@ -14,7 +14,7 @@ import yaml
 from archive.databases import place
 from archive.test_servers import MAJOR, Pod, initialise
 from google_storage import Faults, google_storage
-from pgarchive.archive import look, open_archive
+from pgarchive.archive import open_archive, read_contents
 from pgherd_instance.server.connection import PATRONI_YML
 
 pytestmark = pytest.mark.cluster
@@ -52,4 +52,4 @@ def test_a_wanted_backup_is_made_once_though_nothing_may_be_deleted(tmp_path: Pa
             wanted.touch()
             subprocess.run(command, env=environment, check=True)
             assert not wanted.exists()
-        assert len(look(open_archive(variables)).backups) == 3
+        assert len(read_contents(open_archive(variables)).backups) == 3

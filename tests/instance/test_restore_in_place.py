@@ -10,7 +10,7 @@ import pytest
 
 from instance.pods import Pod, Pods, wait
 from instance.test_upgrade import dying, everything, report, restarted
-from pgarchive.archive import backups, look, open_archive
+from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.choose import all_windows
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 
@@ -81,7 +81,7 @@ def test_there_and_back(pods: Pods) -> None:
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", first, second)
     first.sql("INSERT INTO kept VALUES (0)")
 
-    wait("a new backup", lambda: len(all_windows(look(open_archive(place)))) == 2, first)
+    wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
     kept = report(pods, first, "former-data")
     assert kept["version"] == str(MAJOR)
     for expected in ("0", "20001"):  # back, and forth once more: nothing is thrown away
@@ -130,7 +130,7 @@ def test_without_a_server_that_starts(pods: Pods) -> None:
     wait("the past serves", lambda: first.is_primary() and rows(first) == "20000", *both)
     assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", *both)
-    wait("a new backup", lambda: len(all_windows(look(open_archive(place)))) == 2, first)
+    wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
 
     spare = second.data.with_name(f"data_spare_{former}")
     assert report(pods, second, "former-data") == {"version": str(MAJOR), "identifier": former, "spare": "true"}

@@ -16,7 +16,7 @@ from pathlib import Path
 from localkube.api import Api, Event, Object, Status
 from localkube.controllers.loop import Key, control
 from localkube.node import limited_volumes
-from localkube.node.volumes import claim_folder
+from localkube.node.volumes import claim_directory
 from localkube.quantities import amount
 
 CLAIMS = "persistentvolumeclaims"
@@ -74,7 +74,7 @@ class Claims:
             self.api.patch(CLAIMS, meta["namespace"], meta["name"], patch)
         size = ((spec.get("resources") or {}).get("requests") or {}).get("storage", "0")
         if self.limited:
-            limited_volumes.provide(claim_folder(self.home, claim), amount(size))
+            limited_volumes.provide(claim_directory(self.home, claim), amount(size))
         status = {"phase": "Bound", "accessModes": spec.get("accessModes") or [], "capacity": {"storage": size}}
         before = claim.get("status") or {}
         if status != {field: before.get(field) for field in status}:
@@ -87,7 +87,7 @@ class Claims:
             meta["name"] in _used(p) for p in self.api.list("pods", meta["namespace"])
         ):
             return
-        folder = claim_folder(self.home, claim)
+        folder = claim_directory(self.home, claim)
         deleted = folder.with_name(f".deleted-{folder.name}")
         if self.limited:
             limited_volumes.remove(folder)

@@ -37,7 +37,7 @@ class MountError(Exception):
     """A volume is not there (yet); the start is tried again."""
 
 
-def claim_folder(home: Path, claim: Object) -> Path:
+def claim_directory(home: Path, claim: Object) -> Path:
     """Where the data of a PersistentVolumeClaim lives; another claim of the same name has another folder."""
     meta = claim["metadata"]
     return home.joinpath("claims", f"{meta['namespace']}_{meta['name']}_{meta['uid'][:8]}")
@@ -99,7 +99,7 @@ class Volumes:
     def _place(self, volume: Object) -> Path:
         place = self.folder / ".volumes" / str(volume["name"])
         if claim := volume.get("persistentVolumeClaim"):
-            place = claim_folder(self.home, self._claim(claim["claimName"]))
+            place = claim_directory(self.home, self._claim(claim["claimName"]))
         elif "hostPath" in volume:
             return Path(str(volume["hostPath"]["path"]))
         self.make_folder(place)

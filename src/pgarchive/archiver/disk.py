@@ -24,7 +24,7 @@ FULL = 0.95
 """Share of the volume in use from which on WAL is given up."""
 STATE = "archiver"
 """Folder beside the data: what was loaded ahead, and whether a base backup is wanted."""
-BACKUP_WANTED = "backup-wanted"
+BACKUP_REQUEST = "backup-wanted"
 
 
 @dataclass(frozen=True)
@@ -54,17 +54,17 @@ class Volume:
 
     def give_up(self, name: str, reason: object) -> None:
         """Note durably that this file is confirmed without being in the archive, and ask for a base backup."""
-        want_backup(self.data, f"{name} was given up, because the volume is nearly full: {reason}")
+        request_backup(self.data, f"{name} was given up, because the volume is nearly full: {reason}")
 
 
-def want_backup(data: Path, reason: str) -> None:
+def request_backup(data: Path, reason: str) -> None:
     """Ask for a base backup as soon as the store takes one: the archive has a hole, and no restore passes it.
 
     Whoever has made a backup removes the file.
     """
     state = data.parent / STATE
     state.mkdir(parents=True, exist_ok=True)
-    with (state / BACKUP_WANTED).open("a") as file:
+    with (state / BACKUP_REQUEST).open("a") as file:
         file.write(f"{reason}\n")
         file.flush()
         os.fsync(file.fileno())

@@ -15,7 +15,7 @@ import logging
 import threading
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
 
-from pgarchive.archiver.wal_folder import WalFolder
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, Postponed, Unavailable
 from pgarchive.names import is_history
 from pgarchive.wal import WalArchive
@@ -34,7 +34,7 @@ PAUSE = 0.25
 class Sender:
     """Sends what one server wants to have archived."""
 
-    def __init__(self, archive: WalArchive, folder: WalFolder) -> None:
+    def __init__(self, archive: WalArchive, folder: WalDirectory) -> None:
         self._archive, self._folder = archive, folder
         self._threads = ThreadPoolExecutor(THREADS, "sender")
         self._sending: dict[str, Future[None]] = {}

@@ -16,7 +16,7 @@ from pgarchive.archiver.disk import STATE, Volume
 from pgarchive.archiver.loader import Loader
 from pgarchive.archiver.sender import AHEAD, Sender
 from pgarchive.archiver.standby import is_settled
-from pgarchive.archiver.wal_folder import WalFolder
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Unavailable
 from pgarchive.wal import WalArchive, open_archive
 
@@ -66,7 +66,7 @@ class Service:
     """For the server with this data folder, which need not exist yet."""
 
     def __init__(self, data: Path, archive: WalArchive, volume: Volume) -> None:
-        self._folder = WalFolder(data, str(archive))
+        self._folder = WalDirectory(data, str(archive))
         self._folder.forget_all()
         self._data, self._archive = data, archive
         self._volume = volume
@@ -132,7 +132,7 @@ def push_one(file: Path, variables: Mapping[str, str]) -> None:
         with reporting(data):
             volume = Volume.of(data, variables)
             archive = open_archive(variables)
-            if not is_settled(archive, WalFolder(data, str(archive)), file.name):
+            if not is_settled(archive, WalDirectory(data, str(archive)), file.name):
                 archive.push(file)
     except (ConfigurationError, Unavailable) as error:
         if volume is None or not volume.gives_up(standby=(data / "standby.signal").exists()):

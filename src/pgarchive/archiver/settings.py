@@ -9,12 +9,12 @@ import shlex
 import sys
 from pathlib import Path
 
-from pgarchive.archiver.wal_folder import marks_folder
+from pgarchive.archiver.wal_directory import marks_directory
 
 
 def archive_command(location: str, socket: Path, environment: Path) -> str:
     """``location`` is ``str`` of the store, ``environment`` the folder with the archive's variables."""
-    return f"test -e {marks_folder(location)}/%f || exec {_ask(socket, environment)} push %p"
+    return f"test -e {marks_directory(location)}/%f || exec {_ask(socket, environment)} push %p"
 
 
 def restore_command(socket: Path, environment: Path) -> str:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import time
 
-from pgarchive.archiver.wal_folder import WalFolder
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import Postponed
 from pgarchive.wal import WalArchive
 
@@ -24,7 +24,7 @@ SHORTEST_PAUSE, LONGEST_PAUSE = 0.25, 5.0
 """Seconds between looks into the archive."""
 
 
-def is_settled(archive: WalArchive, folder: WalFolder, name: str) -> bool:
+def is_settled(archive: WalArchive, folder: WalDirectory, name: str) -> bool:
     """True if this server may forget the file without sending it. On a standby, waits for the primary.
 
     A server that does not run has no primary: before ``pg_rewind``, Patroni archives what only this member may have,

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver.disk import STATE
-from pgarchive.archiver.wal_folder import READY
+from pgarchive.archiver.wal_directory import READY
 
 TROUBLE = "trouble.json"
 _STEP = timedelta(minutes=10)

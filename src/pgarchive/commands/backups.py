@@ -94,13 +94,13 @@ def make(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import moments, recovery
+    from pgarchive import recovery, target_search
     from pgarchive import restore as restoring
-    from pgarchive.archive import look, open_archive
+    from pgarchive.archive import open_archive, read_contents
     from pgarchive.choose import Impossible
 
     archive = open_archive(variables)
-    answer = moments.find(archive, look(archive), target_of(options))
+    answer = target_search.find(archive, read_contents(archive), target_of(options))
     if isinstance(answer, Impossible):
         nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
         sys.stderr.write(f"pgarchive: {answer.reason}{nearest}\n")
@@ -224,10 +224,10 @@ def limits(archive: Archive) -> list[Mapping[str, str]]:
 
 def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
     """Of one timeline, or of the newest one and those that it comes from."""
-    from pgarchive.archive import look
+    from pgarchive.archive import read_contents
     from pgarchive.choose import all_windows, windows
 
-    contents = look(archive)
+    contents = read_contents(archive)
     return all_windows(contents) if timeline is None else windows(contents, contents.timeline(timeline))
 
 
@@ -243,13 +243,13 @@ def _limits(window: Window) -> Mapping[str, str]:
 
 
 def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive.archive import look, open_archive
+    from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
     from pgarchive.restore import Options
     from pgarchive.verify import problems
 
     archive = open_archive(variables)
-    contents = look(archive)
+    contents = read_contents(archive)
     unknown = [name for name in options.names if name not in contents.by_name]
     if unknown or not contents.backups:
         raise Missing(f"{archive.store} has no backup {' '.join(unknown)}".rstrip())
@@ -266,19 +266,19 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive import numbers, proof, removal, retention
-    from pgarchive.archive import look, open_archive
+    from pgarchive.archive import open_archive, read_contents
 
     archive = open_archive(variables)
     number = options.keep or numbers.number(variables, "BACKUP_NUM_TO_RETAIN")
     policy = retention.Policy.of_number_to_retain(number)
     if options.days is not None:
         policy = replace(policy, window=timedelta(days=options.days))
-    contents = look(archive)
+    contents = read_contents(archive)
     deletion = retention.expire(contents, policy, datetime.now(UTC), proof.unsound(archive, contents.backups))
     show_deletion(deletion, done=options.confirm)
     if options.confirm:
         removal.remove(archive, contents, deletion)
-        removal.remove_rubbish(archive, contents)
+        removal.remove_garbage(archive, contents)
     return 0
 
 

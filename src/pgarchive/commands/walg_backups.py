@@ -62,11 +62,11 @@ def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> in
 def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Without recovery settings: the caller writes its own."""
     from pgarchive import restore
-    from pgarchive.archive import look, open_archive
+    from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
 
     archive = open_archive(variables)
-    contents = look(archive)
+    contents = read_contents(archive)
     name = contents.backups[-1].name if options.name == LATEST and contents.backups else options.name
     backup = contents.by_name.get(name)
     chain = contents.chain(backup) if backup else None
@@ -110,10 +110,10 @@ def _entry(backup: Backup, detail: bool) -> Mapping[str, Any]:
 
 def delete_backups(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive import removal
-    from pgarchive.archive import look, open_archive
+    from pgarchive.archive import open_archive, read_contents
 
     archive = open_archive(variables)
-    contents = look(archive)
+    contents = read_contents(archive)
     deletion = deletion_of(contents, options.what, options.words)
     show_deletion(deletion, done=options.confirm)
     if options.confirm:

@@ -40,10 +40,10 @@ class StoredObject:
 
 @dataclass(frozen=True)
 class Listing:
-    """What is directly in a folder; ``folders`` are whole names."""
+    """What is directly in a folder; ``directories`` are whole names."""
 
     objects: tuple[StoredObject, ...]
-    folders: tuple[str, ...]
+    directories: tuple[str, ...]
 
 
 class Store(Protocol):
@@ -76,10 +76,10 @@ class Store(Protocol):
         :raises Unavailable: the store does not answer; raised by the call or between pieces.
         """
 
-    def look(self, name: str) -> StoredObject | None:
+    def stat(self, name: str) -> StoredObject | None:
         """Size and time of an object, None when there is none. Raises Unavailable."""
 
-    def folder(self, name: str) -> Listing:
+    def listing(self, name: str) -> Listing:
         """What is directly in this folder, sorted by name; empty when there is no such folder. Raises Unavailable."""
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
@@ -104,9 +104,9 @@ def open_store(variables: Mapping[str, str], patience: float = PATIENCE) -> Stor
     location = locate(variables)
     require_support(variables, location.kind)
     if location.kind == "file":
-        from pgarchive.store.folder import FolderStore
+        from pgarchive.store.directory import DirectoryStore
 
-        return FolderStore(location.path)
+        return DirectoryStore(location.path)
     # Takes 50 MB of memory: only who uses it pays.
     from pgarchive.store.remote import RemoteStore
 

@@ -25,9 +25,9 @@ from obstore.exceptions import BaseError
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
 from pgarchive.location import Location
 from pgarchive.store import CHUNK, PATIENCE, Listing, StoredObject
-from pgarchive.store.answers import Elsewhere, NotSupported, Passing, UploadGone, meaning
 from pgarchive.store.clients import Clients
-from pgarchive.store.patience import Patience
+from pgarchive.store.errors import Elsewhere, NotSupported, Passing, UploadGone, meaning
+from pgarchive.store.retry import Patience
 
 PART = 8 << 20
 """Bytes of a part of an object that is sent as a stream, at least."""
@@ -83,7 +83,7 @@ class RemoteStore:
             return
         if not self._answered:
             # A stream cannot be repeated in another region.
-            self.look(name)
+            self.stat(name)
         part, began = part_size(expected), datetime.now(UTC)
         options: dict[str, Any] = {"chunk_size": part, "max_concurrency": max(1, AT_ONCE // part)}
         try:
@@ -103,7 +103,7 @@ class RemoteStore:
                 raise
 
     def _has_arrived(self, name: str, size: int, began: datetime) -> bool:
-        stored = self.look(name)
+        stored = self.stat(name)
         return stored is not None and stored.size == size and stored.modified > began - CLOCKS_DIFFER
 
     def create(self, name: str, content: Iterable[bytes]) -> None:
@@ -111,7 +111,7 @@ class RemoteStore:
         beginning = pieces.take(LARGEST_REQUEST)
         if len(beginning) < LARGEST_REQUEST and self._keeps_what_is_there():
             self._put(name, beginning, mode="create")
-        elif self.look(name) is None:
+        elif self.stat(name) is None:
             self._write(name, beginning, pieces)
         else:
             raise AlreadyStored(f"{name} is in {self} already")
@@ -152,7 +152,7 @@ class RemoteStore:
         return True
 
     def _is_equal(self, name: str, content: bytes) -> bool:
-        stored = self.look(name)
+        stored = self.stat(name)
         return stored is not None and stored.size == len(content) and b"".join(self.read(name)) == content
 
     def _keeps_what_is_there(self) -> bool:
@@ -216,7 +216,7 @@ class RemoteStore:
             raise Unavailable(f"{name} in {self} was replaced while it was read")
         return answer
 
-    def look(self, name: str) -> StoredObject | None:
+    def stat(self, name: str) -> StoredObject | None:
         def ask() -> StoredObject:
             with self._errors(name):
                 try:
@@ -230,7 +230,7 @@ class RemoteStore:
         except Missing:
             return None
 
-    def folder(self, name: str) -> Listing:
+    def listing(self, name: str) -> Listing:
         def ask() -> Any:
             with self._errors(name or "/"):
                 return obstore.list_with_delimiter(self._clients.lists, name or None)

@@ -38,7 +38,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver import trouble
-from pgarchive.archiver.disk import BACKUP_WANTED, STATE
+from pgarchive.archiver.disk import BACKUP_REQUEST, STATE
 from pgarchive.choose import all_windows
 from pgarchive.contents import Contents
 from pgarchive.progress import listening
@@ -64,7 +64,7 @@ def read(data: Path) -> dict[str, Any]:
     noted = trouble.read(data)
     renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
     request = requested(data)
-    pending = bool(request) or (data.parent / STATE / BACKUP_WANTED).exists()
+    pending = bool(request) or (data.parent / STATE / BACKUP_REQUEST).exists()
     facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": pending, "requested": request, "off": switched_off}
     return {**_backups(data), **{key: value for key, value in facts.items() if value}}
 

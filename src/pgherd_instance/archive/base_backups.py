@@ -30,11 +30,11 @@ from cronsim import CronSim, CronSimError
 from psycopg.conninfo import make_conninfo
 
 from pgarchive import backup, environment, numbers, proof, removal, retention, server
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError
-from pgarchive.names import BACKUP_FOLDER, SENTINEL_SUFFIX
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgherd_instance.archive import archive_status
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.main.backup_timer import WANTED
@@ -119,7 +119,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     members = cluster_members()
     archive = open_archive(variables)
     settings = settings_of(variables)
-    contents = look(archive)
+    contents = read_contents(archive)
     duty = duty_of(
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
     )
@@ -140,7 +140,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
                 marker.unlink()
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         expire(archive, settings.retained)
-        contents = look(archive)
+        contents = read_contents(archive)
     archive_status.record_backups(connection.data(), contents, request, settings.problem)
     return plan.next_check
 
@@ -177,7 +177,7 @@ def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mappi
 
 def settings_of(variables: Mapping[str, str]) -> Settings:
     """Parse the settings. An invalid value is logged; it neither deletes nor prevents a backup."""
-    problems, schedule, retained = [], numbers.USUAL_SCHEDULE, None
+    problems, schedule, retained = [], numbers.DEFAULT_SCHEDULE, None
     try:
         desired = numbers.schedule(variables)
         CronSim(desired, datetime.now(UTC))
@@ -204,10 +204,10 @@ def expire(archive: Archive, number: int | None) -> None:
         return
     policy = retention.Policy.of_number_to_retain(number)
     try:
-        contents = look(archive)
+        contents = read_contents(archive)
         unsound = proof.unsound(archive, contents.backups)
         removal.remove(archive, contents, retention.expire(contents, policy, datetime.now(UTC), unsound))
-        removal.remove_rubbish(archive, contents)
+        removal.remove_garbage(archive, contents)
     except ArchiveError as error:
         logger.error("cannot delete expired backups: %s", error)
 
@@ -274,8 +274,8 @@ def cluster_members() -> Sequence[Mapping[str, Any]]:
 
 def _last_write(archive: Archive) -> datetime | None:
     """Return the time of the last upload of an unfinished backup, or None."""
-    finished = {stored.name for stored in archive.store.folder(BACKUP_FOLDER).objects}
-    directories = archive.store.folder(BACKUP_FOLDER).folders
+    finished = {stored.name for stored in archive.store.listing(BACKUP_DIRECTORY).objects}
+    directories = archive.store.listing(BACKUP_DIRECTORY).directories
     unfinished = [directory for directory in directories if f"{directory}{SENTINEL_SUFFIX}" not in finished]
     times = [stored.modified for directory in unfinished for stored in archive.store.tree(directory)]
     return max(times, default=None)

@@ -20,8 +20,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import moments, proof, recovery, restore
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive import proof, recovery, restore, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.backup import NotArchived, await_wal
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.contents import Contents
@@ -92,7 +92,7 @@ def _newest(environment: Environment) -> Source:
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
         if variables and wal_environment.has_directory(variables):
             archive = open_archive(variables)
-            sources.append(Source(major, variables, archive, look(archive)))
+            sources.append(Source(major, variables, archive, read_contents(archive)))
     with_backups = [source for source in sources if source.contents.backups]
     if not with_backups:
         raise InstanceError("there is no base backup yet" if sources else "no archive is configured")
@@ -123,8 +123,8 @@ def prove(environment: Environment, source: Source) -> Proof:
 def _examine(environment: Environment, source: Source, data: Path) -> Count:
     newest = source.contents.backups[-1]
     await_wal(source.archive, newest, source.contents.segment_size, WAL_TIMEOUT)
-    contents = replace(look(source.archive), backups=source.contents.backups)
-    answer = moments.find(source.archive, contents, Target())
+    contents = replace(read_contents(source.archive), backups=source.contents.backups)
+    answer = target_search.find(source.archive, contents, Target())
     if isinstance(answer, Impossible):
         raise Unsound(answer.reason)
     choice, limit = answer

@@ -83,5 +83,5 @@ def _uids(environment: Environment) -> Iterator[str]:
     above_all = {**variables, name: above}
     if not wal_environment.has_directory(above_all):
         return
-    for directory in open_store(above_all).folder("").folders:
+    for directory in open_store(above_all).listing("").directories:
         yield directory.strip("/")

@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from pgarchive.location import ENDPOINTS
-from pgarchive.numbers import NUMBERS, USUAL_SCHEDULE
+from pgarchive.numbers import DEFAULT_SCHEDULE, NUMBERS
 from pgherd_instance.config.environment import Environment, is_on
 
 OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
@@ -94,7 +94,7 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     if name == "WALG_S3_PREFIX":
         found |= _s3(found, prefix)
     if archive == OWN:
-        found["BACKUP_SCHEDULE"] = given.get("BACKUP_SCHEDULE") or USUAL_SCHEDULE
+        found["BACKUP_SCHEDULE"] = given.get("BACKUP_SCHEDULE") or DEFAULT_SCHEDULE
         found["BACKUP_NUM_TO_RETAIN"] = (
             given.get("BACKUP_NUM_TO_RETAIN") or f"{NUMBERS['BACKUP_NUM_TO_RETAIN'].default}"
         )

@@ -19,9 +19,9 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import environment, moments, progress, recovery
+from pgarchive import environment, progress, recovery, target_search
 from pgarchive import restore as restoring
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgherd_instance.config import wal_environment
@@ -141,8 +141,8 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     refusal: Impossible | None = None
     for candidate in _directories(variables, int(connection.major())):
         archive = open_archive(candidate)
-        contents = look(archive)
-        answer = moments.find(archive, contents, target)
+        contents = read_contents(archive)
+        answer = target_search.find(archive, contents, target)
         if not isinstance(answer, Impossible):
             return candidate, archive, *answer
         if refusal is None or (contents.backups and not refusal.nearest):

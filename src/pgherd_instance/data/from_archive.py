@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg
 
 from pgarchive import environment, restore
-from pgarchive.archive import look, open_archive
+from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError
@@ -53,7 +53,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         variables = environment.enter(options.environment)
         # If the leader can be copied instead, do not wait for the end of an archive outage.
-        contents = look(open_archive(variables, SHORT_PATIENCE if leader else PATIENCE))
+        contents = read_contents(open_archive(variables, SHORT_PATIENCE if leader else PATIENCE))
         choice = choose(contents, Target(timeline=leader.timeline if leader else None))
         reason = choice.reason if isinstance(choice, Impossible) else ""
         if leader and isinstance(choice, Choice):

@@ -80,7 +80,7 @@ def _files(store: Store, timestamp: int) -> list[StoredFile]:
     ]
     if not files:
         name = f"{timestamp}{dump_store.DUMP}"
-        sizes = {stored.name: stored.size for stored in store.folder("").objects}
+        sizes = {stored.name: stored.size for stored in store.listing("").objects}
         files = [StoredFile(name, sizes.get(name, 0), description.get("sha256", ""))]
     return sorted(files, key=lambda file: not file.name.endswith(GLOBALS))
 

@@ -89,7 +89,7 @@ def open_place(environment: Mapping[str, str]) -> Store:
 
 def timestamps(store: Store) -> list[int]:
     """Return the Unix start times of all dumps, oldest first. Dumps of the Zalando operator have no manifest."""
-    names = [stored.name for stored in store.folder("").objects if stored.name.endswith((MANIFEST, DUMP))]
+    names = [stored.name for stored in store.listing("").objects if stored.name.endswith((MANIFEST, DUMP))]
     return sorted({int(name.partition(".")[0]) for name in names if name.partition(".")[0].isdecimal()})
 
 
@@ -102,7 +102,7 @@ def remove(store: Store, timestamp: int) -> None:
 def remove_unfinished(store: Store, timestamp: int) -> None:
     """Delete the leftovers of killed jobs that started more than a day before ``timestamp``."""
     complete = set(timestamps(store))
-    for directory in store.folder("").folders:
+    for directory in store.listing("").directories:
         name = directory.strip("/")
         if name.isdecimal() and int(name) not in complete and int(name) < timestamp - 86400:
             remove(store, int(name))

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import yaml
 
-from pgarchive.archiver.wal_folder import MARKS
+from pgarchive.archiver.wal_directory import MARKS
 from pgherd_instance import bootstrap, token_login
 from pgherd_instance.config import archive_settings, wal_environment
 from pgherd_instance.config.environment import Environment

@@ -20,8 +20,8 @@ from pathlib import Path
 
 from google_crc32c import value as crc32c
 
-from pgarchive import environment, moments, recovery, restore
-from pgarchive.archive import Archive, look, open_archive
+from pgarchive import environment, recovery, restore, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
@@ -92,7 +92,7 @@ def _find(place: Place, target_time: str) -> tuple[dict[str, str], Archive, tupl
     try:
         variables = dict(environment.read(Path(section["environment"])))
         archive = open_archive(variables)
-        answer = moments.find(archive, look(archive), Target(time=datetime.fromisoformat(target_time)))
+        answer = target_search.find(archive, read_contents(archive), Target(time=datetime.fromisoformat(target_time)))
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     if isinstance(answer, Impossible):

@@ -20,10 +20,10 @@ from types import MappingProxyType
 
 from pgarchive import environment
 from pgarchive.archive import Archive, open_archive
-from pgarchive.archiver.disk import want_backup
+from pgarchive.archiver.disk import request_backup
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
-from pgarchive.names import BACKUP_FOLDER, Segment, history_file, parse_lsn
+from pgarchive.names import BACKUP_DIRECTORY, Segment, history_file, parse_lsn
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse, with_secret_files
@@ -71,8 +71,8 @@ def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) 
 
 def newest(archive: Archive) -> int:
     """Return the highest timeline with WAL or a base backup, or 0 if the archive is empty. Raises Unavailable."""
-    backups = archive.store.folder(BACKUP_FOLDER)
-    found = max(map(_timeline_of, (*(stored.name for stored in backups.objects), *backups.folders)), default=0)
+    backups = archive.store.listing(BACKUP_DIRECTORY)
+    found = max(map(_timeline_of, (*(stored.name for stored in backups.objects), *backups.directories)), default=0)
     last = ""
     # The names are sorted, so one request for each timeline is enough.
     while name := next(archive.wal.names(last), ""):
@@ -143,7 +143,7 @@ def separate(place: Place, data: Path, major: str, timeline: int) -> None:
     position = control(place, data)["Latest checkpoint's REDO location"]
     _write_history(data, timeline, f"{timeline - 1}\t{position}\tthe archive had the WAL of others\n")
     start_once(place, data, major)
-    want_backup(place.data, "the archive has no backup of the new data")
+    request_backup(place.data, "the archive has no backup of the new data")
 
 
 def _location(variables: Mapping[str, str]) -> str:

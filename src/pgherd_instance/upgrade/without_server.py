@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from pgarchive.archiver.disk import want_backup
+from pgarchive.archiver.disk import request_backup
 from pgarchive.progress import listening
 from pgherd_instance.upgrade import journal, restore_in_place
 from pgherd_instance.upgrade.checks import Refused
@@ -59,7 +59,7 @@ def _is_prepared(directory: Path, current: str, target_time: str) -> bool:
 
 
 def _report_ready(place: Place, store: Store, request: Journal) -> None:
-    want_backup(place.data, f"the cluster is being restored to {request.moment}")
+    request_backup(place.data, f"the cluster is being restored to {request.moment}")
     report_kept_data(place, store)
     store.report(request.report("ready", f"the data of {request.moment} is ready"))
 

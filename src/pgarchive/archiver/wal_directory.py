@@ -26,18 +26,18 @@ _TIMELINE = struct.Struct("<48xI")
 """Timeline of the last checkpoint in ``pg_control`` (``ControlFileData``, unchanged from 14 to 18)."""
 
 
-def marks_folder(location: str) -> str:
+def marks_directory(location: str) -> str:
     """Relative to the data folder, as ``archive_command`` needs it; ``location`` is ``str`` of the store."""
     return f"pg_wal/{MARKS}/{hashlib.sha256(location.encode()).hexdigest()[:12]}"
 
 
-class WalFolder:
+class WalDirectory:
     """The WAL of one data folder, whose archive is at ``location``, and what its server is doing."""
 
     def __init__(self, data: Path, location: str) -> None:
         self.path = data / "pg_wal"
         self._data = data
-        self._marks = data / marks_folder(location)
+        self._marks = data / marks_directory(location)
 
     def waiting(self) -> list[str]:
         """The files that PostgreSQL wants to have archived, histories first, as it does itself."""

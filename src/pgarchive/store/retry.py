@@ -11,7 +11,7 @@ import random
 import time
 from datetime import datetime, timedelta
 
-from pgarchive.store.answers import Passing
+from pgarchive.store.errors import Passing
 
 logger = logging.getLogger(__name__)
 

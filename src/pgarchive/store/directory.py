@@ -22,7 +22,7 @@ LEFT_BEHIND = 86400.0
 """Seconds after which an unfinished file has no writer any more."""
 
 
-class FolderStore:
+class DirectoryStore:
     """See ``Store``. The root must be there: one that is missing may be a volume that is not mounted."""
 
     def __init__(self, root: str | Path) -> None:
@@ -79,7 +79,7 @@ class FolderStore:
                 left = None if left is None else left - len(piece)
                 yield piece
 
-    def look(self, name: str) -> StoredObject | None:
+    def stat(self, name: str) -> StoredObject | None:
         with self._errors(name):
             try:
                 return _stored(name, os.stat(self._root / name))
@@ -87,8 +87,8 @@ class FolderStore:
                 self._require_root()
                 return None
 
-    def folder(self, name: str) -> Listing:
-        objects, folders = [], []
+    def listing(self, name: str) -> Listing:
+        objects, directories = [], []
         with self._errors(name):
             try:
                 entries = sorted(os.scandir(self._root / name), key=lambda entry: entry.name)
@@ -98,16 +98,16 @@ class FolderStore:
             for entry in entries:
                 path = f"{name}/{entry.name}".lstrip("/")
                 if entry.is_dir():
-                    folders.append(path)
+                    directories.append(path)
                 else:
                     with contextlib.suppress(FileNotFoundError):
                         objects.append(_stored(path, entry.stat()))
-        return Listing(tuple(objects), tuple(folder for folder in folders if folder != INCOMING))
+        return Listing(tuple(objects), tuple(folder for folder in directories if folder != INCOMING))
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
-        listing = self.folder(name)
+        listing = self.listing(name)
         yield from (stored for stored in listing.objects if stored.name > after)
-        for folder in listing.folders:
+        for folder in listing.directories:
             yield from self.tree(folder, after)
 
     def delete(self, names: Iterable[str]) -> None:

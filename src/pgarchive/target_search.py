@@ -19,7 +19,7 @@ from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import Missing
-from pgarchive.names import WAL_FOLDER, Segment
+from pgarchive.names import WAL_DIRECTORY, Segment
 from pgarchive.wal_records import Moment, has, is_full, last_record, moments
 
 logger = logging.getLogger(__name__)
@@ -126,7 +126,7 @@ def _pairs(archive: Archive, newest_first: list[Segment]) -> Iterator[list[tuple
 
 def read_segment(archive: Archive, segment: Segment) -> bytes:
     """The whole segment. Raises Missing, Damaged, Unavailable."""
-    for name in archive.codec.names(f"{WAL_FOLDER}/{segment}"):
+    for name in archive.codec.names(f"{WAL_DIRECTORY}/{segment}"):
         try:
             stored = archive.store.read(name)
         except Missing:
