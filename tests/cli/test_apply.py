@@ -108,7 +108,7 @@ async def test_a_saved_cluster_can_be_applied_after_its_deletion(server: Server,
 async def test_an_object_without_a_name_cannot_be_sent_anyway(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("apiVersion: acid.zalan.do/v1\nkind: postgresql\nspec: {}\n")
-    with pytest.raises(PgherdError, match=r"nothing was sent\. Cure: fix the errors above$"):
+    with pytest.raises(PgherdError, match=r"nothing was sent\. Fix the errors above$"):
         await apply(server.invocation, [str(file)], ApplyOptions(anyway=True))
 
 
@@ -118,9 +118,9 @@ async def test_a_file_for_another_namespace_than_the_command_changes_neither(ser
     assert elsewhere != EXAMPLE
     file.write_text(f"{EXAMPLE}---\n{elsewhere}")
     staging = replace(server.invocation, namespace="default")
-    with pytest.raises(PgherdError, match="names the namespace production, and --namespace default"):
+    with pytest.raises(PgherdError, match="namespace production conflicts with --namespace default"):
         await apply(staging, [str(file)], ApplyOptions())
-    with pytest.raises(PgherdError, match="names the namespace production"):
+    with pytest.raises(PgherdError, match="namespace production conflicts"):
         await preview(staging, "acid-b", [str(file)], PlanOptions())
     assert await server.kube.list(POSTGRESQLS) == []
 
@@ -165,7 +165,7 @@ async def test_a_dry_run_changes_nothing(server: Server, tmp_path: Path) -> None
 async def test_files_that_hold_nothing_or_are_not_there(server: Server, tmp_path: Path) -> None:
     empty = tmp_path / "empty.yaml"
     empty.write_text("# nothing\n")
-    with pytest.raises(PgherdError, match="holds no object"):
+    with pytest.raises(PgherdError, match="contains no object"):
         await apply(server.invocation, [str(empty)], ApplyOptions())
     with pytest.raises(PgherdError, match=r"none\.yaml: No such file"):
         await apply(server.invocation, [str(tmp_path / "none.yaml")], ApplyOptions())

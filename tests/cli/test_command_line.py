@@ -87,10 +87,10 @@ def test_global_options_may_stand_anywhere(words: str, wanted: str) -> None:
 @pytest.mark.parametrize(
     ("error", "code", "message"),
     [
-        (PgherdError("no such thing. Cure: make one"), 1, "pgherd: no such thing. Cure: make one\n"),
+        (PgherdError("no such thing. To fix: make one"), 1, "pgherd: no such thing. To fix: make one\n"),
         (Unreachable("no answer"), 3, "pgherd: no answer\n"),
         (ExceptionGroup("tasks", [ManifestError("postgresql a", [])]), 1, "pgherd: postgresql a: \n"),
-        (ZeroDivisionError("oh"), 70, "pgherd: internal error: ZeroDivisionError: oh; PGHERD_DEBUG=1 shows where"),
+        (ZeroDivisionError("oh"), 70, "pgherd: internal error: ZeroDivisionError: oh; PGHERD_DEBUG=1 shows the"),
         (KeyboardInterrupt(), 130, ""),
         (SystemExit(2), 2, ""),
     ],
@@ -142,7 +142,11 @@ def test_psql_refuses_what_it_does_not_know(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("words", "said"),
-    [("rebuild a", "name the replica"), ("restart a 0 --member 1", "Name one"), ("rebuild a 0 -m 1", "Name one")],
+    [
+        ("rebuild a", "name of the replica"),
+        ("restart a 0 --member 1", "conflicts with"),
+        ("rebuild a 0 -m 1", "conflicts with"),
+    ],
 )
 def test_a_member_is_named_once(words: str, said: str) -> None:
     """As an argument or as an option, the same for all commands about members."""

@@ -37,8 +37,8 @@ async def begun(server: Server, said: asyncio.StreamReader, words: str) -> bytes
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        ("restart acid-a", "Restart goes on without this command; pgherd status acid-a -n default"),
-        ("switchover acid-a --to-cluster acid-b", "Cure: pgherd switchover acid-a --to-cluster acid-b -n default"),
+        ("restart acid-a", "Restart continues without this command; pgherd status acid-a -n default"),
+        ("switchover acid-a --to-cluster acid-b", "To fix: pgherd switchover acid-a --to-cluster acid-b -n default"),
     ],
 )
 async def test_what_goes_on_or_is_half_done_is_said(server: Server, words: str, said: str) -> None:

@@ -44,11 +44,11 @@ async def test_what_is_refused(demo: Server) -> None:
     here = demo.invocation
     for refused, message in (
         (add_user(here, NAME, "app", "root"), "ROOT: no such privilege"),
-        (add_database(here, NAME, "template1", "zalando"), "PostgreSQL itself"),
-        (add_database(here, NAME, "shop", "nobody"), "nobody is no user"),
+        (add_database(here, NAME, "template1", "zalando"), "reserved by PostgreSQL"),
+        (add_database(here, NAME, "shop", "stranger"), "stranger is not a user"),
         (enlarge(here, NAME, "2"), "no unit"),
         (enlarge(here, NAME, "1Mi"), "no volume can shrink"),
-        (send(here, FILE, exists=False), "exists. Cure: change it with update"),
+        (send(here, FILE, exists=False), "exists. To fix: change it with update"),
     ):
         with pytest.raises(PgherdError, match=message):
             await refused
@@ -56,7 +56,7 @@ async def test_what_is_refused(demo: Server) -> None:
 
 async def test_create_and_update_are_two(server: Server) -> None:
     await check(server.invocation)
-    with pytest.raises(PgherdError, match=r"does not exist\. Cure: create it"):
+    with pytest.raises(PgherdError, match=r"does not exist\. To fix: create it"):
         await send(server.invocation, FILE, exists=True)
     await send(server.invocation, FILE, exists=False, yes=True)
     await send(server.invocation, FILE, exists=True, yes=True)

@@ -44,7 +44,7 @@ def test_what_is_not_there_has_the_line_of_what_it_would_be_in() -> None:
 def test_a_key_that_stands_twice_is_a_fault() -> None:
     (only,) = documents("a: 1\nb:\n  c: 1\n  c: 2\n", "file")
     (fault,) = only.repeated
-    assert (fault.path, fault.problem) == ("b.c", "stands twice, in lines 3 and 4")
+    assert (fault.path, fault.problem) == ("b.c", "appears twice, in lines 3 and 4")
 
 
 @pytest.mark.parametrize(

@@ -103,7 +103,7 @@ def test_render_takes_the_configuration_in_both_forms(tmp_path: Path, text: str)
 def test_render_says_what_only_a_cluster_knows(tmp_path: Path) -> None:
     (tmp_path / "operator.yaml").write_text(CONFIGURATION)
     told = call("render", "-f", MINIMAL, "--config", tmp_path / "operator.yaml").stderr
-    assert "variables of Secret variables (pod_environment_secret) are known in the cluster only" in told
+    assert "variables of Secret variables (pod_environment_secret) cannot be read offline" in told
 
 
 def test_render_prints_nothing_of_a_manifest_with_faults(tmp_path: Path) -> None:

@@ -103,7 +103,7 @@ async def test_from_the_cluster_nothing_is_written(
     assert "create StatefulSet/acid-b" in [step["step"] for step in one["steps"]], (
         "all steps of a cluster that is named"
     )
-    with pytest.raises(PgherdError, match="acid-z is not among them"):
+    with pytest.raises(PgherdError, match="acid-z not found"):
         await show(server.invocation, ConfigurationChange(new, name="acid-z"), Format.JSON, reasons=False)
 
 

@@ -12,7 +12,7 @@ CALL = PrintedCommands({"-n": "prod", "--context": None}, ["restore", "acid-shop
 @pytest.mark.parametrize(
     ("message", "printed"),
     [
-        ("Cure: pgherd status acid-shop", "Cure: pgherd status acid-shop -n prod"),
+        ("To fix: pgherd status acid-shop", "To fix: pgherd status acid-shop -n prod"),
         ("pgherd restore acid-shop --back returns", "pgherd restore acid-shop -n prod --back returns"),
         ("pgherd psql acid-shop-then. Then", "pgherd psql acid-shop-then -n prod. Then"),
         (
@@ -20,7 +20,7 @@ CALL = PrintedCommands({"-n": "prod", "--context": None}, ["restore", "acid-shop
             "pgherd logs acid-shop -n prod, or pgherd why acid-shop -n prod",
         ),
         ("pgherd password acid-shop -n prod -U a", "pgherd password acid-shop -n prod -U a"),
-        ("pgherd restore has it sent to the archive", "pgherd restore has it sent to the archive"),
+        ("pgherd restore archives it first", "pgherd restore archives it first"),
         ("pgherd explain wal_s3_bucket", "pgherd explain wal_s3_bucket"),
     ],
 )

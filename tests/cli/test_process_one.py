@@ -23,7 +23,7 @@ time.sleep(600)
 
 def test_a_stop_in_the_first_seconds_counts(tmp_path: Path) -> None:
     if subprocess.run([*CONTAINER, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("no process namespaces here. Cure: be root, or allow user namespaces")
+        pytest.skip("no process namespaces here. To fix: be root, or allow user namespaces")
     (tmp_path / "typer.py").write_text(STUCK)
     environment = {**os.environ, "PYTHONPATH": str(tmp_path)}
     command = [*CONTAINER, sys.executable, "-m", "pgherd.cli", "run"]

@@ -90,7 +90,7 @@ def test_a_moment_that_nobody_can_restore_is_refused_with_the_nearest_one() -> N
         require(MOMENT, windows)
     with pytest.raises(PgherdError, match="pgherd backup"):
         require(MOMENT, [])
-    for hour, reason in ((9, "no backup reaches so far back"), (16, "so late a moment")):
+    for hour, reason in ((9, "before the oldest backup"), (16, "after the last archived WAL")):
         with pytest.raises(PgherdError, match=reason):
             require(MOMENT.replace(hour=hour), windows)
 
@@ -122,7 +122,7 @@ def test_a_summers_day_typed_in_winter_has_the_time_of_summer(monkeypatch: pytes
 
 @pytest.mark.parametrize("text", ["yesterday", "13:57 Europe/Nowhere", "Europe/Berlin", "25:00"])
 def test_what_is_no_time_is_refused(text: str) -> None:
-    with pytest.raises(PgherdError, match="is no time"):
+    with pytest.raises(PgherdError, match="is not a valid time"):
         read_time(text, MOMENT)
 
 
@@ -196,7 +196,7 @@ def test_only_the_newest_backup_says_why_it_is_no_increment() -> None:
     old = {"name": "base_1", "noIncrement": "summarize_wal is off"}
     assert remarks([old, {"name": "base_2", "noIncrement": ""}]) == []
     assert remarks([{"name": "base_0"}, old]) == [
-        "base_1 is a full backup, because no increment could be made: summarize_wal is off"
+        "base_1 is a full backup, because an incremental one was not possible: summarize_wal is off"
     ]
 
 

@@ -50,7 +50,7 @@ async def test_a_fault_has_the_words_of_validate_and_what_is_so_already_is_said(
     with pytest.raises(PgherdError, match=r"spec\.volume\.size: is not an amount.*for example 512Mi"):
         await change(server.invocation, NAME, {"spec": {"volume": {"size": "2GB"}}}, YES)
     await change(server.invocation, NAME, {"spec": {"numberOfInstances": 2}}, YES)
-    assert capsys.readouterr().out == f"postgresql default/{NAME} has it so already\n"
+    assert capsys.readouterr().out == f"postgresql default/{NAME} already has these values\n"
 
 
 async def test_a_cluster_that_changed_since_the_forecast_is_left_alone(server: Server) -> None:
@@ -86,7 +86,7 @@ async def test_sleep_and_wake_are_said_once(server: Server, capsys: pytest.Captu
     assert f"pgherd wake {NAME}" in capsys.readouterr().out
     await sleep(server.invocation, NAME, YES, asleep=True)
     assert capsys.readouterr().out == f"postgresql default/{NAME} sleeps already\n"
-    assert f"sleeps. Cure: pgherd wake {NAME}" in (await server.pgherd("psql", NAME, "-c", "SELECT 1")).err
+    assert f"is hibernated. To fix: pgherd wake {NAME}" in (await server.pgherd("psql", NAME, "-c", "SELECT 1")).err
     await sleep(server.invocation, NAME, YES, asleep=False)
     assert (await server.kube.get(CLUSTER))["spec"] == before
 
@@ -97,6 +97,6 @@ async def test_writes_do_not_go_to_the_standby_of_another_cluster_of_that_name(s
     await server.kube.create(
         POSTGRESQLS, {**manifest, "metadata": {"name": "acid-b", "namespace": "default"}, "spec": spec}
     )
-    with pytest.raises(PgherdError, match="acid-b is no standby cluster of"):
+    with pytest.raises(PgherdError, match="acid-b is not a standby cluster of"):
         await exchange(server.invocation, NAME, "acid-b", yes=True)
     assert "standby" not in (await server.kube.get(CLUSTER))["spec"]

@@ -89,7 +89,7 @@ async def test_outofcluster_needs_a_kubeconfig(tmp_path: Any) -> None:
     kept = {name: value for name, value in os.environ.items() if not name.startswith("KUBE")}
     pod = kept | {"HOME": str(tmp_path), "PGHERD_HOME": str(tmp_path), "KUBERNETES_SERVICE_HOST": "127.0.0.1"}
     ended = await pgherd("run", "-outofcluster", environment=pod)
-    assert (ended.code, "no kubeconfig is there" in ended.err) == (1, True), ended.err
+    assert (ended.code, "no kubeconfig found" in ended.err) == (1, True), ended.err
 
 
 def test_switches_and_variables_override_options() -> None:
@@ -264,8 +264,8 @@ async def test_a_plan_counts_the_start_of_the_operator_that_handles_the_cluster(
     async with server.invocation.session() as session:
         green = await look_ahead(session, "acid-green", "")
         blue = await look_ahead(session, "acid-blue", "")
-    assert green.configuration.endswith("overridden by the start of Pod/green-0")
-    assert blue.configuration.endswith("overridden by the start of Pod/blue-0")
+    assert green.configuration.endswith("overridden by Pod/green-0")
+    assert blue.configuration.endswith("overridden by Pod/blue-0")
 
 
 def test_pod_of_anything_tells_nothing() -> None:

@@ -115,7 +115,7 @@ async def test_up_down_up_and_kills(machine: Machine) -> None:
     assert machine.pids() == set()
     stopped = await machine.pgherd("get")
     assert stopped.code == 3
-    assert "Cure: pgherd up" in stopped.err
+    assert "To fix: pgherd up" in stopped.err
 
     await machine.must("up")
     assert await machine.sql("select answer from kept") == "42"

@@ -41,7 +41,7 @@ def test_several_meet_in_one_patch() -> None:
         ("numberOfInstances=many", "of type integer"),
         ("hibernated=1", "of type boolean"),
         ("sidecars.name=a", r"as a whole: sidecars=\[...\]"),
-        ("tolerations=[", "no YAML"),
+        ("tolerations=[", "not valid YAML"),
         ("allowedSourceRanges=", "allowedSourceRanges- to remove"),  # everybody could come in then
     ],
 )
@@ -51,5 +51,5 @@ def test_what_cannot_be_meant_is_refused(assignment: str, message: str) -> None:
 
 
 def test_a_section_that_is_removed_gets_no_field() -> None:
-    with pytest.raises(PgherdError, match="volume is set as a whole already"):
+    with pytest.raises(PgherdError, match="volume is already set as a whole"):
         patch_of(["volume-", "volume.size=1Gi"])

@@ -67,7 +67,7 @@ def test_tabs_after_values_and_colons() -> None:
 
 
 def test_a_control_character_is_named_with_its_place() -> None:
-    with pytest.raises(ManifestError, match=r'line 2, column 5: holds the control character U\+0007; .*"\\x07"'):
+    with pytest.raises(ManifestError, match=r'line 2, column 5: contains the control character U\+0007; .*"\\x07"'):
         documents("a: 1\nb: x\x07\n", "file")
 
 
@@ -97,5 +97,5 @@ def test_standard_input_can_be_read_again(monkeypatch: pytest.MonkeyPatch) -> No
 def test_a_value_in_another_encoding_is_named_with_its_line(tmp_path: Path, content: str) -> None:
     file = tmp_path / "file.yaml"
     file.write_bytes(content.encode("latin-1"))
-    with pytest.raises(ManifestError, match=r"line 2: holds the byte 0xE9, which is not UTF-8 text; .*iconv"):
+    with pytest.raises(ManifestError, match=r"line 2: contains the byte 0xE9, which is not UTF-8 text; .*iconv"):
         read_text(str(file))

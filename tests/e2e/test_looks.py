@@ -69,7 +69,7 @@ async def test_what_was_lost_comes_back_and_what_lives_stays(archived: Platform)
         session.execute(CONTENT)
         session.execute(f'CREATE DATABASE "{ARCHIVE}" OWNER shop')  # type: ignore[arg-type]
         session.execute(f"ALTER DATABASE \"{ARCHIVE}\" SET work_mem = '7MB'")  # type: ignore[arg-type]
-    eventually(lambda: "any moment from" in pgherd(archived, "backups", living.name).stdout, "there is a backup")
+    eventually(lambda: "any point in time from" in pgherd(archived, "backups", living.name).stdout, "there is a backup")
     moment = living.ask("SELECT clock_timestamp()")
     eventually(lambda: living.ask("SELECT clock_timestamp()") > moment + timedelta(seconds=2), "some seconds later")
     with living.connect() as session:
@@ -79,9 +79,9 @@ async def test_what_was_lost_comes_back_and_what_lives_stays(archived: Platform)
 
     refused = pgherd(archived, "look", living.name, "--at", "2020-01-01T00:00:00Z")
     assert refused.returncode == 1
-    assert "is the nearest moment" in refused.stderr
+    assert "is the nearest restorable time" in refused.stderr
     at = (moment + timedelta(seconds=1)).isoformat()
-    assert "more time" in done(archived, "look", living.name, "--at", at)
+    assert "--ttl 4h" in done(archived, "look", living.name, "--at", at)
     look = Cluster(archived.api, f"{living.name}-look")
     assert look.ask("SELECT sum(amount) FROM price") == 3
     assert look.ask("SHOW transaction_read_only") == "on"
@@ -91,9 +91,9 @@ async def test_what_was_lost_comes_back_and_what_lives_stays(archived: Platform)
     said = done(archived, *back, "--table", "customer")
     assert "public.customer is in" in said
     place = f"-n {archived.api.namespace} --kubeconfig {archived.kubeconfig}"
-    assert f"pgherd bring-back {living.name} {place} --table public.names brings one back" in said
+    assert f"pgherd recover {living.name} {place} --table public.names recovers the first" in said
     refused = pgherd(archived, *back, "--table", "ledger").stderr
-    assert "has no table ledger in database postgres. Cure: --table data.ledger" in refused
+    assert "has no table ledger in database postgres. To fix: --table data.ledger" in refused
     assert living.ask("SELECT count(*) FROM customer") == 5000
     assert living.ask("SELECT nextval('customer_id_seq')") > 5000
     assert living.ask("SELECT count(*) FROM pg_indexes WHERE tablename = 'customer'") == 2
@@ -163,7 +163,9 @@ def test_a_cluster_returns_to_a_moment_in_place_and_back(archived: Platform) -> 
     """With the roles and passwords that the manifest wants now, and an operator that dies meanwhile."""
     cluster = Cluster(archived.api, "acid-turned").create()
     cluster.wait_settled(members=2)
-    eventually(lambda: "any moment from" in pgherd(archived, "backups", cluster.name).stdout, "there is a backup")
+    eventually(
+        lambda: "any point in time from" in pgherd(archived, "backups", cluster.name).stdout, "there is a backup"
+    )
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT generate_series(1, 100) AS id")
     moment = cluster.ask("SELECT clock_timestamp()")
@@ -198,7 +200,9 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
     """The reason is in the status, and the archive is read where no server runs and where no pod is left."""
     cluster = Cluster(archived.api, "acid-broken").create(numberOfInstances=1)
     cluster.wait_settled(members=1)
-    eventually(lambda: "any moment from" in pgherd(archived, "backups", cluster.name).stdout, "there is a backup")
+    eventually(
+        lambda: "any point in time from" in pgherd(archived, "backups", cluster.name).stdout, "there is a backup"
+    )
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT generate_series(1, 100) AS id")
         session.execute("SELECT pg_switch_wal()")
@@ -241,7 +245,9 @@ def test_what_has_no_room_is_refused_before_it_begins() -> None:
         cluster.wait_settled(members=1)
         with cluster.connect() as session:
             session.execute("CREATE TABLE wide AS SELECT repeat(md5(n::text), 30) FROM generate_series(1, 250000) AS n")
-        eventually(lambda: "any moment from" in pgherd(place, "backups", cluster.name).stdout, "there is a backup")
+        eventually(
+            lambda: "any point in time from" in pgherd(place, "backups", cluster.name).stdout, "there is a backup"
+        )
         eventually(lambda: pgherd(place, "backup", cluster.name, "--yes").returncode == 0, "there is a large one")
         moment = cluster.ask("SELECT clock_timestamp()")
         eventually(

@@ -64,5 +64,5 @@ def test_writes_move_to_a_standby_and_back(shared: Platform, new_cluster: Callab
 
     shared.api.call("DELETE", source.path)
     eventually(lambda: shared.api.find(source.path) is None, "the source is deleted")
-    assert "takes writes" in command(shared, "promote", standby.name)
+    assert "accepts writes" in command(shared, "promote", standby.name)
     assert writer.acknowledged <= rows(standby)

@@ -1,8 +1,8 @@
-"""The command line: ``pgherd``. It works with nothing but a kubeconfig; only ``cli/local`` knows of localkube.
+"""The ``pgherd`` command line. It needs only a kubeconfig; only ``cli/local`` imports localkube.
 
-A command's module is imported when the command runs, so ``--help`` needs neither psycopg nor the Kubernetes client.
-An error is one message with its cure on standard error (:mod:`pgherd.cli.failures`); what was asked for goes to
-standard output, as a table, or as JSON or YAML for programs.
+``commands`` declares options and help. The module named after a command implements it and is imported when the command
+runs, so ``--help`` loads neither psycopg nor the Kubernetes client. Results go to standard output as a table, JSON or
+YAML. An error is one message with its fix on standard error (:mod:`pgherd.cli.failures`).
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import TextIO
 def main() -> None:
     """Entry point of the console script.
 
-    Process 1 of a container gets only those signals that it asked for. So it asks before it imports anything: else an
-    operator that is stopped in its first seconds would go on until it is killed, and keep its Lease.
+    PID 1 of a container receives only signals that it handles, so the handler is installed before the slow imports.
+    Otherwise an operator stopped in its first seconds would keep running, and keep its Lease, until it is killed.
     """
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
@@ -31,10 +31,10 @@ def main() -> None:
 
 
 def _accept_all_text(stream: TextIO | None) -> None:
-    """Names and log lines hold any characters, and a locale may have few.
+    """Let a stream print any character, whatever the locale.
 
-    Files and pipes get UTF-8, as JSON and YAML require it. So does a terminal with an ASCII locale, which is nearly
-    always a UTF-8 terminal without a locale. Another terminal gets escapes for what it cannot show.
+    Files and pipes get UTF-8, which JSON and YAML require. So does a terminal with an ASCII locale, which is nearly
+    always a UTF-8 terminal without a locale. Other terminals get escapes for characters that they cannot show.
     """
     if not isinstance(stream, io.TextIOWrapper):
         return

@@ -1,6 +1,6 @@
-"""The tree of commands. Global options may stand before or after the command, as with kubectl.
+"""The command tree. As with kubectl, global options may come before or after the command.
 
-One program has three names: ``pgherd``, ``kubectl pgherd``, and ``kubectl pg`` with the verbs of the former plugin.
+The program has three names: ``pgherd``, ``kubectl pgherd``, and ``kubectl pg`` with the Zalando plugin's verbs.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from pgherd.zalando.go_flags import unix_flags
 GLOBAL_OPTIONS = {"--kubeconfig": "--kubeconfig", "--context": "--context", "--namespace": "--namespace", "-n": "-n"}
 
 COMPLETES = "kubectl_complete-"
-"""kubectl asks a program of this name, and that of the plugin, for completions."""
+"""Prefix of the program that kubectl runs to complete a plugin's arguments."""
 
 app = typer.Typer(
     name="pgherd",
-    help="PostgreSQL clusters on Kubernetes: highly available, explainable.",
+    help="Manage highly available PostgreSQL clusters on Kubernetes.",
     no_args_is_help=True,
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
@@ -35,8 +35,8 @@ app = typer.Typer(
 @app.callback()
 def options(
     context: typer.Context,
-    kubeconfig: Annotated[Path | None, typer.Option(help="File with the credentials of a Kubernetes cluster.")] = None,
-    kube_context: Annotated[str | None, typer.Option("--context", help="A context of the kubeconfig.")] = None,
+    kubeconfig: Annotated[Path | None, typer.Option(help="Path of the kubeconfig file.")] = None,
+    kube_context: Annotated[str | None, typer.Option("--context", help="Kubeconfig context to use.")] = None,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the clusters.")] = None,
 ) -> None:
     """Read the global options."""
@@ -55,7 +55,7 @@ local.add_to(app)
 
 
 def hoisted(words: Sequence[str]) -> list[str]:
-    """The words of a command line with the global options first; everything after ``--`` stays where it is."""
+    """Move the global options to the front. Arguments after ``--`` stay in place."""
     first: list[str] = []
     others: list[str] = []
     remaining = iter(words)
@@ -72,7 +72,7 @@ def hoisted(words: Sequence[str]) -> list[str]:
 
 
 def application() -> None:
-    """Run the command that the command line names. The program's own name decides which verbs there are."""
+    """Run the command. The program's name determines which commands exist."""
     program = Path(sys.argv[0]).name
     if program.removeprefix(COMPLETES).removeprefix("kubectl-") == "pg":
         from pgherd.zalando.plugin import commands

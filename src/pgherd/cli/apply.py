@@ -1,10 +1,10 @@
-"""``pgherd apply``: a manifest is checked here first, with lines and cures, then the API server has its say.
+"""``pgherd apply``: validates manifests locally, then sends them to the API server.
 
-On a terminal the forecast of each cluster is shown first, and what clients would notice is asked about; what is sent
-then names the version that the forecast was made for, so that nothing else happens than was shown.
+On a terminal, each cluster's forecast is shown first, and changes that affect clients need confirmation. The request
+carries the resourceVersion of that forecast, so only the change that was shown is applied.
 
-What the server refuses is printed in its own words. Faults that the server would store all the same, and only the
-operator would report in a condition, stop the command too, unless it is told to go on; warnings never do.
+Errors of the API server are printed verbatim. Errors that only the operator would report also stop the command, unless
+``--anyway`` is given. Warnings never do.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from pgherd.facts.differences import differences
 from pgherd.kube.resources import POSTGRESQLS, resource_of
 
 REQUIRED = ("", "apiVersion", "kind", "metadata.name")
-"""Without these the API server cannot be asked."""
+"""Fields without which no request can be built."""
 
 
 @dataclass(frozen=True)
 class ApplyOptions:
-    """How to apply. ``now``: nothing that the change brings waits for a maintenance window."""
+    """Options of ``apply``. With ``now``, the change does not wait for a maintenance window."""
 
     force_conflicts: bool = False
     dry_run: bool = False
@@ -44,18 +44,18 @@ class ApplyOptions:
 
 
 async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> None:
-    """Check and send the files in order; of a folder all manifests."""
+    """Validate and apply the files in order. A directory stands for all manifests in it."""
     async with invocation.session() as session:
         for file in files_of(files):
             await apply_file(session, file, options, invocation)
 
 
 async def apply_file(session: Session, file: str, options: ApplyOptions, invocation: Invocation = Invocation()) -> None:
-    """Apply one file. If one object of it has a fault, nothing is sent."""
+    """Apply one file. If any object in it has an error, nothing is sent."""
     contents = objects(file)
     source = "standard input" if file == "-" else file
     if not contents:
-        raise PgherdError(f"{source}: holds no object. Cure: write one, as in examples/minimal.yaml")
+        raise PgherdError(f"{source}: contains no object. See examples/minimal.yaml for a manifest")
     wrong, nameless, config = False, False, await readable(session)
     for one in contents:
         findings = check(one.document, config)
@@ -70,7 +70,7 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
         nameless = nameless or any(map(_is_missing, findings.faults))
     if nameless or (wrong and not options.anyway):
         raise PgherdError(
-            f"{source}: nothing was sent. Cure: fix the errors above{'' if nameless else ', or send it with --anyway'}"
+            f"{source}: nothing was sent. Fix the errors above{'' if nameless else ', or send it with --anyway'}"
         )
     for manifest in [_complete(session, one.content, invocation) for one in contents]:
         if options.now and manifest["kind"] == POSTGRESQLS.kind:
@@ -81,7 +81,7 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
 
 
 def check(document: Document, config: OperatorConfiguration | None = None) -> Findings:
-    """Everything that can be said without asking the API server; of other kinds, whether we can send them."""
+    """Validate a document offline. For foreign kinds, check only that they can be sent."""
     result = findings(document, config)
     if result.faults:
         return result
@@ -91,12 +91,12 @@ def check(document: Document, config: OperatorConfiguration | None = None) -> Fi
     except PgherdError as error:
         return Findings((Fault("kind", str(error), "apply other kinds with kubectl"),))
     if obj["apiVersion"] != resource.api_version:
-        return Findings((Fault("apiVersion", "is of another resource", f"write {resource.api_version}"),))
+        return Findings((Fault("apiVersion", "does not match the kind", f"write {resource.api_version}"),))
     return result
 
 
 def _is_missing(fault: Fault) -> bool:
-    """Whether the API server cannot be asked. A name that no new cluster may have can be sent."""
+    """True if the error prevents a request. A name that is only invalid for new clusters can still be sent."""
     return fault.path in REQUIRED and (fault.path != "metadata.name" or fault.problem == "is required")
 
 
@@ -109,7 +109,7 @@ async def _stored(session: Session, obj: Mapping[str, Any], invocation: Invocati
 
 
 def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfiguration | None) -> Findings:
-    """A running cluster keeps what no new one could have: faults that it has already become remarks."""
+    """Validate a change to an existing cluster. Errors that it already has become warnings."""
     found = findings(document, config, created=True)
     before = findings(Document(stored, {}), config, created=True)
     former = (*before.faults, *before.skipped)
@@ -119,7 +119,7 @@ def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfigur
 
 
 def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) -> dict[str, Any]:
-    """As it is sent: with its namespace, and without the server's own fields."""
+    """Add the namespace and remove the server-managed fields."""
     manifest = as_written(obj)
     if resource_of(str(obj["kind"])).namespaced:
         manifest["metadata"]["namespace"] = invocation.namespace_of(obj, session.namespace)
@@ -127,7 +127,7 @@ def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) 
 
 
 async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
-    """The manifest, once a person has seen what it brings. Ends the command when he does not want it."""
+    """Show the forecast and return the manifest to send. Exits if the user declines."""
     from pgherd.cli.plan import PlanOptions, preview_one
 
     namespace, name = manifest["metadata"]["namespace"], manifest["metadata"]["name"]
@@ -136,8 +136,8 @@ async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
     try:
         is_noticed = bool((await preview_one(Session(session.kube, namespace), manifest, PlanOptions()))["impacts"])
     except PgherdError as error:
-        note(f"what this brings cannot be foretold: {error}", style="yellow")
-        is_noticed = True  # it may be
+        note(f"cannot preview this change: {error}", style="yellow")
+        is_noticed = True  # assume the worst
     if current is None:
         return manifest
     if is_noticed:

@@ -1,4 +1,4 @@
-"""Arguments and options that several commands have, and what they mean."""
+"""Arguments and options shared by several commands."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from pgherd.cli.output import Format
 
 
 def _in_its_namespace(context: typer.Context, name: str) -> str:
-    """The name alone, as answers print it with its namespace before: ``shop/acid-main``."""
+    """Accept NAMESPACE/NAME, the form used in output. Selects the namespace and returns the name."""
     namespace, slash, alone = name.partition("/")
     if not slash or not isinstance(context.obj, Invocation):
         return name
     if context.obj.namespace not in (None, namespace):
-        raise typer.BadParameter(f"names the namespace {namespace}, and -n is {context.obj.namespace}. Name one")
+        raise typer.BadParameter(f"namespace {namespace} conflicts with -n {context.obj.namespace}. Pass only one")
     context.obj = replace(context.obj, namespace=namespace)
     return alone
 
@@ -33,16 +33,16 @@ Name = Annotated[
         callback=_in_its_namespace,
     ),
 ]
-Output = Annotated[Format, typer.Option("--output", "-o", help="How to print.")]
-Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")]
-MemberOption = Annotated[str, typer.Option("--member", "-m", help="The same as an option.")]
-DryRun = Annotated[bool, typer.Option("--dry-run", help="Say what it would bring; ask for nothing.")]
+Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
+Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
+MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]
+DryRun = Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")]
 
 
 def one_member(argument: str, option: str) -> str:
-    """A member may be named in either way."""
+    """Return the member given as argument or option. Raises BadParameter if they differ."""
     if argument and option and argument != option:
-        raise typer.BadParameter(f"names {option}, and MEMBER is {argument}. Name one", param_hint="--member")
+        raise typer.BadParameter(f"{option} conflicts with MEMBER {argument}. Pass only one", param_hint="--member")
     return argument or option
 
 

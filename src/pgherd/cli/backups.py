@@ -1,4 +1,4 @@
-"""``pgherd backups``: what can be restored, as the archive itself says."""
+"""``pgherd backups``: the base backups and recovery windows in the archive."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pgherd.errors import PgherdError
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
-    """Print base backups, and the moments that can be restored. Raises PgherdError when there is no archive."""
+    """Print base backups and recovery windows. Raises PgherdError if there is no archive."""
     async with invocation.session() as session:
         resource = await find(session, name)
         content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
@@ -37,11 +37,11 @@ async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
         output.data([_described(content) for content in archives], form)
         return
     if not archives:
-        raise PgherdError(f"the archives that the operator's configuration names have no backup of a cluster {name}")
+        raise PgherdError(f"the operator's archives contain no backup of a cluster named {name}")
     for content in archives:
         _print(content, {})
         if content.windows:
-            output.say("a new cluster whose spec has this section begins with the newest data:")
+            output.say("to restore the latest data, add this to the spec of a new cluster:")
             output.say(f"  clone:\n    cluster: {name}\n    uid: {content.uid}")
             output.say(f'    timestamp: "{content.windows[-1].end.isoformat()}"')
         output.say()
@@ -57,7 +57,7 @@ def _described(content: ArchiveContent) -> Mapping[str, Any]:
         }
         for window in content.windows or ()
     ]
-    known = content.windows is not None  # else no program may read "nothing"
+    known = content.windows is not None  # scripts must not mistake unknown for empty
     return {"uid": content.uid, "backups": content.backups, "restorable": windows if known else None}
 
 
@@ -74,7 +74,7 @@ def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
         for backup in reversed(content.backups)
     ]
     if rows:
-        output.table(["FINISHED (UTC)", "KIND", "STORED", "DATA", "PROVED", "NAME"], rows)
+        output.table(["FINISHED (UTC)", "KIND", "STORED", "DATA", "VERIFIED", "NAME"], rows)
         output.say()
     for remark in remarks(content.backups):
         output.say(remark)
@@ -82,19 +82,19 @@ def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
 
 
 def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
-    """What can be restored, and what keeps new WAL and new backups from the archive."""
+    """Print the recovery windows and any failures of archiving or backups."""
     if content.windows is None:
-        output.say("which moments can be restored is not known: that takes pods of pgherd's own image")
+        output.say("the recovery window is unknown: only pods with pgherd's image report it")
         return
     for window in content.windows:
         start, end = (_minute(edge.astimezone(UTC).isoformat()) for edge in (window.start, window.end))
-        output.say(f"any moment from {start} to {end} UTC can be restored")
+        output.say(f"any point in time from {start} to {end} UTC can be restored")
     problems = [conditions.get(kind, {}) for kind in ("Archiving", "BackedUp")]
     failed = [
         str(problem.get("message") or problem["reason"]) for problem in problems if problem.get("status") == "False"
     ]
     if content.windows and conditions and not failed:
-        output.say("what came later is with the members; pgherd restore has it sent to the archive first")
+        output.say("later WAL is still on the members; pgherd restore archives it first")
     if not content.windows:
         lacking = (
             "the WAL that the backups need is not in the archive" if content.backups else "there is no base backup"
@@ -105,25 +105,25 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
 
 
 def remarks(backups: Sequence[Mapping[str, Any]]) -> list[str]:
-    """What a user has to know about the newest backups."""
+    """Warnings about the latest backups."""
     bad = [backup for backup in backups if (backup.get("proof") or {}).get("problem")][-1:]
     full = [backup for backup in backups[-1:] if backup.get("noIncrement")]
     return [
-        *(f"{backup['name']} could not be proved: {backup['proof']['problem']}" for backup in bad),
+        *(f"{backup['name']} failed verification: {backup['proof']['problem']}" for backup in bad),
         *(
-            f"{backup['name']} is a full backup, because no increment could be made: {backup['noIncrement']}"
+            f"{backup['name']} is a full backup, because an incremental one was not possible: {backup['noIncrement']}"
             for backup in full
         ),
     ]
 
 
 def _proof(proof: Mapping[str, Any] | None) -> str:
-    """When the backup was restored to prove it."""
+    """Time of the backup's test restore, or ``FAILED``."""
     if not proof:
         return "-"
     return "FAILED" if proof["problem"] else _minute(proof["finished"])
 
 
 def _minute(time: str) -> str:
-    """As the archive says it, in UTC, without fractions."""
+    """Format a UTC timestamp from the archive without fractional seconds."""
     return time.replace("T", " ")[:19]

@@ -1,6 +1,6 @@
-"""``pgherd look``: a copy of a cluster as it was at a moment, beside it, to read; it goes by itself.
+"""``pgherd clone``: a temporary, read-only clone of a cluster at a point in time.
 
-The operator makes the copy and ends it, so this program may be interrupted at any time.
+The operator creates the clone and deletes it when it expires, so the command can be interrupted at any time.
 """
 
 from __future__ import annotations
@@ -34,8 +34,10 @@ from pgherd.kube.resources import POSTGRESQLS
 
 @dataclass(frozen=True)
 class Look:
-    """``at`` as ``read_time`` takes it; empty: more time for the look that is there.
-    ``length`` is a Go duration. ``name`` of the look, by default NAME-look."""
+    """Options of ``clone``.
+
+    An empty ``at`` extends the existing clone. ``ttl`` is a Go duration. ``name`` defaults to NAME-look.
+    """
 
     at: str
     length: str = ""
@@ -45,7 +47,7 @@ class Look:
 
 
 async def look(invocation: Invocation, name: str, wish: Look) -> None:
-    """Make the look, or give it more time. Raises PgherdError for a moment that the archive does not have."""
+    """Create the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
     until = datetime.now(UTC) + _length(wish.length)
     new = wish.name or usual_name(name)
     async with invocation.session() as session:
@@ -64,28 +66,28 @@ async def look(invocation: Invocation, name: str, wish: Look) -> None:
             return
         if present is not None:
             cure = f"choose another name with --as, or pgherd delete {new}"
-            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: {cure}")
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {cure}")
         await send(session.kube, as_new(manifest))
         if wish.wait:
-            output.note(f"it goes on without this command; pgherd logs {new} --follow shows more")
+            output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
             await tell_until(session, new, partial(_is_read_only, session, new))
         _guide(name, manifest)
 
 
 def _length(text: str) -> timedelta:
-    """Raises PgherdError for what is no duration, or none that lies ahead."""
+    """Parse the clone's lifetime. Raises PgherdError unless it is a positive duration."""
     try:
         length = parse_duration(text) if text else USUAL
     except ValueError as error:
-        raise PgherdError(f"--for: {error}") from None
+        raise PgherdError(f"--ttl: {error}") from None
     if length <= timedelta():
-        raise PgherdError("--for: the copy would go at once. Cure: pgherd delete ends one earlier")
+        raise PgherdError("--ttl must be positive. To remove a clone early, use pgherd delete")
     return length
 
 
 async def _extend(session: Session, name: str, new: str, present: Object | None, until: datetime) -> None:
     if present is None:
-        raise PgherdError(f"there is no postgresql {session.namespace}/{new}. Cure: name a moment with --at")
+        raise PgherdError(f"postgresql {session.namespace}/{new} does not exist. To create it, pass a time with --at")
     moment_of(present)
     annotations = {UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")}
     patch = {"metadata": {"annotations": annotations}}
@@ -94,15 +96,19 @@ async def _extend(session: Session, name: str, new: str, present: Object | None,
 
 
 def _foretell(manifest: Object, needed: Effort | None) -> None:
-    """What is made and what it takes, on standard error."""
+    """Describe the clone and its cost on standard error."""
     output.note(f"{manifest['metadata']['name']} {told(manifest)}")
-    output.note(f"it has one member and a volume of {manifest['spec']['volume']['size']}; nobody can write by default")
+    output.note(
+        f"it has one member and a volume of {manifest['spec']['volume']['size']}; sessions are read-only by default"
+    )
     if needed is not None:
-        output.note(f"{readable(needed.stored)} of backup are read, and the WAL of {_span(needed.replayed)} after it")
+        output.note(
+            f"the restore reads {readable(needed.stored)} of backup and replays {_span(needed.replayed)} of WAL"
+        )
     if needed is not None and needed.seconds is not None:
         output.note(
-            f"the backup alone took {_span(timedelta(seconds=needed.seconds))} to restore when it was proved; "
-            "the start of a pod and the replay of WAL take longer"
+            f"the test restore of this backup took {_span(timedelta(seconds=needed.seconds))}; starting the pod and"
+            " replaying WAL add to that"
         )
 
 
@@ -114,7 +120,7 @@ def _span(length: timedelta) -> str:
 
 
 async def _is_read_only(session: Session, name: str) -> bool:
-    """Whether the server answers and its sessions only read."""
+    """True if the server accepts connections and its sessions are read-only."""
     try:
         members = await look_at_members(session, name)
         if members.leader is None:
@@ -129,6 +135,6 @@ async def _is_read_only(session: Session, name: str) -> bool:
 def _guide(name: str, manifest: Object) -> None:
     new = manifest["metadata"]["name"]
     output.say(f"{new} {told(manifest)}")
-    output.say(f"look into it    pgherd psql {new}")
-    output.say(f"more time       pgherd look {name}{'' if new == usual_name(name) else f' --as {new}'} --for 4h")
-    output.say(f"end it earlier  pgherd delete {new}")
+    output.say(f"connect  pgherd psql {new}")
+    output.say(f"extend   pgherd clone {name}{'' if new == usual_name(name) else f' --as {new}'} --ttl 4h")
+    output.say(f"delete   pgherd delete {new}")

@@ -1,9 +1,8 @@
-"""Completion of names of clusters, and kubectl's way of asking a plugin for completions.
+"""Shell completion of cluster names, and kubectl's completion protocol for plugins.
 
-kubectl runs ``kubectl_complete-pgherd`` with the words of the line and reads one candidate a line, with a tab before
-its description; the last line is a number that says whether names of files fit, too
-(https://kubernetes.io/docs/tasks/extend-kubectl/kubectl-plugins/). Other shells complete by ``pgherd
---install-completion``.
+kubectl runs ``kubectl_complete-pgherd`` with the arguments and reads one candidate per line, with a tab before its
+description. The last line says whether to complete file names too
+(https://kubernetes.io/docs/tasks/extend-kubectl/kubectl-plugins/). For ``pgherd`` itself, use ``--install-completion``.
 """
 
 from __future__ import annotations
@@ -21,15 +20,15 @@ from pgherd.errors import PgherdError
 
 FILES, NO_FILES = ":0", ":4"
 LINE = "_TYPER_COMPLETE_ARGS"
-"""The variable in which Typer finds the words."""
+"""Environment variable from which Typer reads the command line."""
 LONGEST = 2.0
-"""Seconds that a person waits for names before there are none."""
+"""Timeout for listing names, in seconds."""
 
 
 def answer_kubectl(app: typer.Typer, words: Sequence[str]) -> None:
     """Print the candidates for the last word.
 
-    Typer gives them to a fish shell in the very form that kubectl reads, so it is asked as fish asks it.
+    Typer's output for the fish shell is exactly the format that kubectl reads, so this poses as fish.
     """
     *before, incomplete = words or [""]
     line = f"{shlex.join(['pgherd', *before])} {shlex.quote(incomplete) if incomplete else ''}"
@@ -43,7 +42,7 @@ def answer_kubectl(app: typer.Typer, words: Sequence[str]) -> None:
 
 
 def cluster_names(incomplete: str) -> list[str]:
-    """Clusters of the namespace that the line names; none when the server does not answer."""
+    """Matching clusters in the selected namespace. Empty if the API server is unreachable."""
     import asyncio
 
     try:

@@ -1,4 +1,4 @@
-"""``pgherd config``: the effective value of every option and who decides it; one form into the other."""
+"""``pgherd config``: shows effective options and converts between the two configuration formats."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ DECIDED = (Origin.GIVEN, Origin.RAISED, Origin.EMPTY_REPLACED, Origin.OVERRIDDEN
 
 
 async def of_invocation(invocation: Invocation, file: str, name: str) -> Settings:
-    """Of a file when one is given, else of the cluster."""
+    """Load the settings from the file, or from Kubernetes if no file is given."""
     if file:
         return of_file(file)
     async with invocation.session() as session:
@@ -27,7 +27,7 @@ async def of_invocation(invocation: Invocation, file: str, name: str) -> Setting
 
 
 def show(settings: Settings, form: Format, *, only_decided: bool) -> None:
-    """Print every option, or only those that somebody decided. Credentials are never shown."""
+    """Print all options, or only those that were set. Credentials are never shown."""
     config = settings.config
     origins = {path: config.origins.get(path, Origin.BUILT_IN) for path in all_options()}
     paths = [path for path, origin in origins.items() if not only_decided or origin in DECIDED]
@@ -57,9 +57,9 @@ def _text(value: Any) -> str | None:
 
 
 def convert(settings: Settings, to: str, name: str, *, anyway: bool) -> None:
-    """Print the configuration in the other form; credentials stand in it, as they do in the original.
+    """Print the configuration in the other format, including any credentials that the original contains.
 
-    Raises PgherdError, with nothing printed, when the other form cannot say everything and ``anyway`` is not given.
+    Unless ``anyway`` is set, raises PgherdError and prints no result if settings would be lost.
     """
     source = settings.obj or {}
     target = to or ("crd" if source.get("kind") == CONFIG_MAP else "configmap")
@@ -74,5 +74,5 @@ def convert(settings: Settings, to: str, name: str, *, anyway: bool) -> None:
     for loss in losses:
         output.note(f"loss: {loss}", style="yellow")
     if losses and not anyway:
-        raise PgherdError(f"{settings.source}: the other form cannot say all of it. Cure: mend it, or give --anyway")
+        raise PgherdError(f"{settings.source}: the conversion would lose settings. Change them, or pass --anyway")
     sys.stdout.write(dump(obj, width=10**6))

@@ -1,7 +1,6 @@
-"""``pgherd connect``: how a client on this machine reaches the database, and a tunnel where there is no direct way.
+"""``pgherd connect``: prints connection settings, and opens a tunnel if the Service is unreachable.
 
-The tunnel leads each new connection to the member that is the primary then, so clients that connect again after a
-switchover reach the new one.
+The tunnel looks up the primary for each connection, so clients that reconnect after a switchover reach the new one.
 """
 
 from __future__ import annotations
@@ -24,12 +23,12 @@ from pgherd.kube.resources import PODS, SERVICES
 
 PORT = 5432
 REACHABLE_WITHIN = 1.0
-"""Seconds to find out whether the cluster's own address leads anywhere from here."""
+"""Timeout for probing the Service's address, in seconds."""
 
 
 @dataclass(frozen=True)
 class ConnectOptions:
-    """``port`` 0: a tunnel only where it is needed, at a free port. ``replica``: to a member that only reads."""
+    """Options of ``connect``. With ``port`` 0, a tunnel is opened on a free port only if needed."""
 
     port: int = 0
     user: str = ""
@@ -60,7 +59,7 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
 async def _serve(
     session: Session, name: str, replica: bool, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    """One client. What goes wrong ends its connection, never the tunnel."""
+    """Forward one client. An error closes its connection but not the tunnel."""
     try:
         pod = await _target(session, name, await look(session, name, ask_patroni=False), replica)
         await forward(session.kube, PODS.at(session.namespace, pod), PORT, reader, writer)
@@ -71,14 +70,14 @@ async def _serve(
 
 
 async def _target(session: Session, name: str, members: Members, replica: bool) -> str:
-    """The pod that clients want. Raises PgherdError that says what there is instead."""
+    """Name of the pod to connect to. Raises PgherdError if no member qualifies."""
     if not replica:
         return await primary(session, name, members)
     await find(session, name)
     for row in members.rows:
         if row.healthy and not row.leads:
             return row.name
-    raise PgherdError(f"postgresql {session.namespace}/{name} has no healthy replica. Cure: pgherd status {name}")
+    raise PgherdError(f"postgresql {session.namespace}/{name} has no healthy replica. To fix: pgherd status {name}")
 
 
 async def _is_open(address: str) -> bool:
@@ -94,7 +93,7 @@ async def _is_open(address: str) -> bool:
 
 
 def _tell(session: Session, name: str, options: ConnectOptions, superuser: str, place: tuple[str, int]) -> None:
-    """Every form that a client may want; the password stands in none of them."""
+    """Print the connection settings in all formats, without the password."""
     (host, port), user, database = place, options.user or superuser, options.database
     inside = f"{name}-repl" if options.replica else name
     facts = {

@@ -1,6 +1,6 @@
-"""``pgherd console``: a program of its own takes the place of this one, because the command line does not know it.
+"""``pgherd console``: execs the console, which the command line must not import.
 
-The local cluster has one already (:mod:`pgherd.cli.local.processes`); that one is opened.
+The local cluster already runs a console (:mod:`pgherd.cli.local.processes`), which is opened instead.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pgherd.errors import LocalError, Unreachable
 
 @dataclass(frozen=True)
 class ConsoleOptions:
-    """``port`` None: 8081, or the console that runs already. ``shared``: the environment says the rest."""
+    """Options of ``console``. Without ``port``, the running console or port 8081 is used."""
 
     port: int | None = None
     browser: bool = True
@@ -27,7 +27,7 @@ class ConsoleOptions:
 
 
 def start(invocation: Invocation, options: ConsoleOptions) -> None:
-    """Returns only when one runs already.
+    """Replace this process with the console. Returns only if a console is already running.
 
     Raises LocalError when its packages are missing, Unreachable when the local cluster is stopped.
     """
@@ -35,7 +35,7 @@ def start(invocation: Invocation, options: ConsoleOptions) -> None:
         return
     if not find_spec("authlib" if options.shared else "starlette"):
         extra = "shared-console" if options.shared else "console"
-        raise LocalError(f"the console's packages are missing. Cure: pip install 'pgherd[{extra}]'")
+        raise LocalError(f"the console's packages are missing. To fix: pip install 'pgherd[{extra}]'")
     arguments = ["--browser" if options.browser else "--no-browser"]
     if options.port:
         arguments += ["--port", str(options.port)]
@@ -50,13 +50,13 @@ def start(invocation: Invocation, options: ConsoleOptions) -> None:
 
 
 def _opened(options: ConsoleOptions) -> bool:
-    """Whether the local cluster's console is as it was asked for. Raises Unreachable when that cluster is stopped."""
+    """Open the local cluster's console; False if it does not fit. Raises Unreachable if that cluster is stopped."""
     from pgherd.cli.local.home import Home
     from pgherd.cli.local.processes import console_link, running
 
     home = Home(default_home())
     if not running(home):
-        raise Unreachable(f"the local cluster of {home.folder} does not run. Cure: pgherd up")
+        raise Unreachable(f"the local cluster in {home.folder} is not running. To fix: pgherd up")
     link = console_link(home)
     if not link or options.port or options.read_only:
         return False

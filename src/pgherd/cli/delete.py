@@ -1,4 +1,4 @@
-"""``pgherd delete``: it says where and what before it asks, and waits until the pods are gone."""
+"""``pgherd delete``: asks for confirmation, deletes the cluster and waits for its pods to stop."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ GONE_WITHIN = 600.0
 
 @dataclass(frozen=True)
 class DeletionOptions:
-    """``yes``: do not ask. ``wait``: until the pods are gone. ``dry_run``: say what would go and what would stay."""
+    """Options of ``delete``."""
 
     yes: bool = False
     wait: bool = True
@@ -45,7 +45,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         only = Preconditions(uid=resource["metadata"]["uid"])
         await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
         if options.wait:
-            with leaving(f"the deletion of {session.namespace}/{name} goes on without this command"):
+            with leaving(f"the deletion of {session.namespace}/{name} continues without this command"):
                 await await_end(session, resource, labels)
         output.say(f"postgresqls.acid.zalan.do/{name} deleted")
         if archive:
@@ -53,13 +53,13 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
 
 
 async def _archive(session: Session, name: str, resource: Object) -> str:
-    """How the data come back, which nothing in the cluster tells afterwards; empty where there is no archive."""
+    """Instructions for restoring the cluster, whose UID disappears with it. Empty if there is no archive."""
     if "Archiving" not in conditions_of(resource):
         return ""
     version = await server_version(await look(session, name)) or resource["spec"]["postgresql"]["version"]
     uid, now = resource["metadata"]["uid"], datetime.now(UTC)
     clone = f'{{cluster: {name}, uid: {uid}, timestamp: "{now:%Y-%m-%dT%H:%M:%S+00:00}"}}'
-    return f"its archive stays: a new cluster of PostgreSQL {version} gets the data by spec.clone: {clone}"
+    return f"the archive is kept. To restore it, create a PostgreSQL {version} cluster with spec.clone: {clone}"
 
 
 async def _question(session: Session, name: str) -> str:
@@ -67,8 +67,8 @@ async def _question(session: Session, name: str) -> str:
     cluster = f"postgresql {session.namespace}/{name} on {session.server}"
     try:
         data = (await _outlook(session, name)).data
-    except PgherdError:  # without a configuration that can be read, say
-        data = "Its data are lost, unless the operator keeps volumes."
+    except PgherdError:  # for example, the configuration is unreadable
+        data = "Its data will be lost, unless the operator keeps volumes."
     count = len(members.rows)
     return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
 
@@ -79,18 +79,21 @@ async def _outlook(session: Session, name: str) -> DeletionPreview:
 
 
 def _foretell(outlook: DeletionPreview) -> None:
-    """Print it; nothing is deleted."""
+    """Print the objects that would be deleted or kept."""
     if outlook.blocked is not None:
         output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
     for name in outlook.goes:
-        output.say(f"goes        {name}")
+        output.say(f"delete      {name}")
     for name, reason in outlook.stays.items():
-        output.say(f"stays       {name}: {reason}")
+        output.say(f"keep        {name}: {reason}")
     output.say(outlook.data)
 
 
 async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:
-    """Until it is gone, and all pods with these labels. The StatefulSet that names them goes before them."""
+    """Wait until the cluster and its pods are deleted.
+
+    The caller passes ``labels`` because the StatefulSet that defines them is deleted before the pods.
+    """
     name, uid = cluster["metadata"]["name"], cluster["metadata"]["uid"]
     last_text = ""
 
@@ -103,5 +106,5 @@ async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]
             last_text = text
         return True if (resource is None or resource.metadata.uid != uid) and not left else None
 
-    cure = f"Cure: is the operator running? pgherd status {name} shows what it waits for"
-    await until(gone, GONE_WITHIN, f"postgresql {name} is not gone after {GONE_WITHIN:.0f} s. {cure}")
+    cure = f"Check that the operator is running; pgherd status {name} shows what it is waiting for"
+    await until(gone, GONE_WITHIN, f"postgresql {name} still exists after {GONE_WITHIN:.0f} s. {cure}")

@@ -1,4 +1,4 @@
-"""``pgherd doctor``: what this machine lacks for ``pgherd up``, and a cluster for the operator. Nothing is changed."""
+"""``pgherd doctor``: read-only checks of this machine and of the Kubernetes cluster."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: 
                 output.say()
             output.say(where, style="bold")
             rows = [[check.title, str(check.state), check.result, check.cure] for check in checks]
-            output.table(["CHECK", "STATE", "FOUND", "CURE"], rows)
+            output.table(["CHECK", "STATE", "FOUND", "TO FIX"], rows)
     if any(check.state is CheckState.MISSING for checks in sections.values() for check in checks):
         raise typer.Exit(1)
 
@@ -54,4 +54,4 @@ async def _cluster(invocation: Invocation) -> list[Check]:
         async with invocation.session() as session:
             return [*[check async for check in installation(session)], await rights(session)]
     except PgherdError as error:
-        return [Check("API server", CheckState.MISSING, str(error), "see there, or use pgherd up")]
+        return [Check("API server", CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]

@@ -1,4 +1,4 @@
-"""``pgherd explain`` and ``pgherd schema``: what a field or option means, for people and for editors."""
+"""``pgherd explain`` and ``pgherd schema``: documentation of fields and options, for users and editors."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def show(path: str, config: str, form: Format) -> None:
 
 
 def _defaults(config: str) -> dict[str, tuple[str, str]]:
-    """Those of a configuration in a file. Only they need the models, which take longer than the answer."""
+    """Read defaults from a configuration file. Only this needs the models, which are slow to import."""
     from pgherd.api.reference.fields import option_defaults
     from pgherd.client.settings import of_file
 
@@ -69,4 +69,4 @@ def schema(kind: str) -> None:
         if kind.lower() in names:
             sys.stdout.write(json.dumps(json_schema(name), indent=2, ensure_ascii=False) + "\n")
             return
-    raise PgherdError(f"no resource is called {kind}. Cure: name one of {', '.join(schemas())}")
+    raise PgherdError(f"unknown resource {kind}. Use one of {', '.join(schemas())}")

@@ -1,15 +1,15 @@
-"""Errors → one message with its cure, and an exit code.
+"""Turns an error into one message and an exit code.
 
 ====  ===================================================================
-0     done
-1     refused or failed: the message says what and the cure; without one, whoever read the output has gone (``| head``)
-2     wrong use of the command line
-3     no answer from the API server or from Patroni: trying again may help
-70    an error of pgherd itself; ``PGHERD_DEBUG=1`` shows where
+0     success
+1     rejected or failed; without a message, the output pipe was closed (``| head``)
+2     usage error
+3     the API server or Patroni is unreachable; a retry may help
+70    a bug in pgherd; ``PGHERD_DEBUG=1`` shows the traceback
 130   interrupted
 ====  ===================================================================
 
-A command that runs another program (``psql``) ends with that program's code.
+A command that runs another program (``psql``) exits with that program's code.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ FAILED, NO_ANSWER, INTERNAL, INTERRUPTED = 1, 3, 70, 130
 
 
 def guarded(command: Callable[[], object]) -> int:
-    """Run a command; its exit code."""
+    """Run a command and return its exit code."""
     try:
         command()
     except SystemExit as end:
@@ -40,7 +40,7 @@ def guarded(command: Callable[[], object]) -> int:
             return _tell(str(first_expected), NO_ANSWER if isinstance(first_expected, Unreachable) else FAILED)
         first = next(_leaves(error))
         described = f"{type(first).__name__}: {first}".rstrip(": ")
-        return _tell(f"internal error: {described}; PGHERD_DEBUG=1 shows where, please report it", INTERNAL)
+        return _tell(f"internal error: {described}; PGHERD_DEBUG=1 shows the traceback. Please report it", INTERNAL)
     return 0
 
 
@@ -56,7 +56,7 @@ def _tell(message: str, code: int) -> int:
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """The errors inside an exception group, first to last; the error itself when it is none."""
+    """Flatten nested exception groups, in order."""
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
             yield from _leaves(inner)

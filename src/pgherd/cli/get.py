@@ -1,4 +1,4 @@
-"""``pgherd get``: the columns of the definition, as kubectl prints them."""
+"""``pgherd get``: lists clusters with the CRD's printer columns, like kubectl."""
 
 from __future__ import annotations
 
@@ -40,14 +40,14 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
         headers += ["READY", "MESSAGE"] if form is Format.WIDE else []
         output.table(headers, [_row(obj, everywhere, form) for obj in clusters])
         for reason, count in _waiting(clusters).items():
-            output.note(f"{count} of them wait: {reason}", style="yellow")
+            output.note(f"{count} waiting: {reason}", style="yellow")
         for cluster in clusters:
             if sentence := told(cluster):
                 output.note(f"{cluster['metadata']['name']} {sentence}")
 
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
-    """Why clusters wait for others → how many. One cause is one line, however many it holds up."""
+    """Count the clusters that wait for a rollout slot, by reason."""
     conditions = (conditions_of(cluster).get("Progressing", {}) for cluster in clusters)
     messages = (str(condition["message"]) for condition in conditions if condition.get("reason") == "OthersFirst")
     return Counter(message.partition(": ")[2].partition("; pgherd now ")[0] for message in messages)
@@ -74,7 +74,10 @@ def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
 
 
 def _status(obj: Object) -> object:
-    """``Running`` only says that the last change succeeded. A cluster that takes no writes shows the reason instead."""
+    """The status column.
+
+    ``Running`` only means that the last change succeeded, so a cluster that is not ready shows the reason instead.
+    """
     word, ready = at_path(obj, STATUS), conditions_of(obj).get("Ready", {})
     return ready.get("reason") if word == "Running" and ready.get("status") == "False" else word
 

@@ -1,4 +1,4 @@
-"""``pgherd history`` and ``pgherd why``: what was done to a cluster, what for, and what does not happen."""
+"""``pgherd history`` and ``pgherd why``: past changes, their reasons, and changes that are held back."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from pgherd.observe.history import read_history
 from pgherd.plan.steps import Wait
 
 LAST = 3
-"""Entries that ``why`` tells when no time is named."""
+"""Number of entries that ``why`` shows without ``--at``."""
 MANY = 12
-"""Steps of one entry; more are told only to those who ask for its time."""
+"""Entries with more steps than this are summarized, except with ``--at``."""
 
 
 @dataclass(frozen=True)
 class HistoryOptions:
-    """``most`` entries, the newest ones; 0 is all."""
+    """Options of ``history``. ``most`` limits the output to the latest entries; 0 shows all."""
 
     most: int = 20
     form: Format = Format.TABLE
@@ -44,7 +44,7 @@ async def show(invocation: Invocation, name: str, options: HistoryOptions) -> No
         output.data(msgspec.to_builtins(entries), options.form)
         return
     if not entries:
-        output.say("nothing was done since a history is kept")
+        output.say("no changes recorded")
         return
     rows = [
         [_moment(entry.began), sentences.reason(entry), sentences.summary(entry), _took(entry), _paused(entry)]
@@ -54,7 +54,7 @@ async def show(invocation: Invocation, name: str, options: HistoryOptions) -> No
 
 
 async def explain(invocation: Invocation, name: str, at: str, form: Format) -> None:
-    """Tell the last changes from cause to effect, or those around a time; without one also what is held back now."""
+    """Explain the changes around a time, or the latest changes and everything that is held back."""
     moment = read_time(at) if at else None
     async with invocation.reading() as session:
         entries = await _entries(session, name)
@@ -66,7 +66,7 @@ async def explain(invocation: Invocation, name: str, at: str, form: Format) -> N
     for entry in chosen:
         _tell(entry, "" if moment else name)
     if not chosen:
-        output.say("no change is on record" + (" around that time" if moment else ""))
+        output.say("no changes recorded" + (" around that time" if moment else ""))
     for sentence in held_back:
         output.say(sentence, style="yellow")
     if not moment and not held_back:
@@ -74,7 +74,7 @@ async def explain(invocation: Invocation, name: str, at: str, form: Format) -> N
 
 
 def around(entries: Sequence[Entry], moment: datetime) -> tuple[Entry, ...]:
-    """What went on at that moment; if nothing did, the last change before it and the first after it."""
+    """The entries in progress at that time, or else the nearest entry before and after it."""
     during = tuple(entry for entry in entries if entry.began <= moment and (not entry.ended or entry.ended >= moment))
     before = [entry for entry in entries if entry.began <= moment][-1:]
     after = [entry for entry in entries if entry.began > moment][:1]
@@ -87,25 +87,25 @@ async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
 
 
 async def _held_back(invocation: Invocation, name: str) -> list[str]:
-    """What is wanted and does not happen, by a plan made now, and what is awaited."""
+    """Plan now, and describe each change that is rejected, blocked or waiting."""
     from pgherd.client.views.preview import look_ahead
 
     async with invocation.session() as session:
         look = await look_ahead(session, name, "")
     plan, manifest = look.planned.plan, look.planned.observed.manifest
     if isinstance(manifest, ManifestError):
-        return [f"nothing of the manifest is carried out: {fault}" for fault in manifest.faults]
+        return [f"manifest rejected: {fault}" for fault in manifest.faults]
     faults = dict.fromkeys(str(fault) for error in plan.faults for fault in error.faults)
     return [
-        *(f"not carried out: {fault}" for fault in faults),
-        *(f"{blocked.what} does not happen now: {blocked.because}" for blocked in plan.blocked),
-        *dict.fromkeys(f"waits: {step.reason}" for step in plan.steps if isinstance(step, Wait)),
+        *(f"not applied: {fault}" for fault in faults),
+        *(f"{blocked.what} is held back: {blocked.because}" for blocked in plan.blocked),
+        *dict.fromkeys(f"waiting: {step.reason}" for step in plan.steps if isinstance(step, Wait)),
         *(f"not seen: {sentence}" for sentence in look.blind),
     ]
 
 
 def _tell(entry: Entry, name: str) -> None:
-    """``name``: of the cluster, where many steps that nobody noticed are only counted."""
+    """Print one entry. With the cluster's ``name``, a long entry only counts its steps without client impact."""
     reasons = tuple(sentences.reasons(entry)) or (sentences.reason(entry),)
     output.say(f"{_moment(entry.began)}  {reasons[0]}", style="bold")
     for line in reasons[1:]:
@@ -119,7 +119,7 @@ def _tell(entry: Entry, name: str) -> None:
             output.say(f"              because {step.why}")
     if counted:
         when = f"{entry.began.astimezone():%Y-%m-%dT%H:%M:%S}"
-        output.say(f"    {len(counted)} steps that nobody noticed; pgherd why {name} --at {when} lists them")
+        output.say(f"    {len(counted)} steps without client impact; pgherd why {name} --at {when} lists them")
     for line in sentences.outcome(entry):
         output.say(f"    {line}")
     output.say()
@@ -131,7 +131,7 @@ def _moment(moment: datetime) -> str:
 
 def _took(entry: Entry) -> str | None:
     if entry.ended is None:
-        return "goes on"
+        return "in progress"
     noticed = any(step.noticeable for step in entry.steps)
     return f"{(entry.ended - entry.began).total_seconds():.0f} s" if noticed else None
 

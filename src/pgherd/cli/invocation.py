@@ -1,9 +1,8 @@
-"""Which API server a command talks to, and as whom.
+"""Selects the API server and the credentials for a command.
 
-The order is predictable: ``--kubeconfig``, then ``$KUBECONFIG``, then the cluster that ``pgherd up`` made on this
-machine (until ``pgherd local reset``), then ``~/.kube/config``, then the account of the pod. ``--context`` names
-a context of one's own files, so with it the local cluster is passed over unless that is its name. What destroys
-something says where it will do so before it asks.
+The order is ``--kubeconfig``, ``$KUBECONFIG``, the cluster of ``pgherd up`` (until ``pgherd local reset``),
+``~/.kube/config``, then the pod's service account. ``--context`` skips the local cluster unless it names that cluster.
+Destructive commands name the server in their confirmation.
 """
 
 from __future__ import annotations
@@ -28,10 +27,10 @@ SYSTEM_HOME = Path("/var/lib/pgherd")
 
 
 def default_home() -> Path:
-    """Folder of the local cluster: ``$PGHERD_HOME``, else in the XDG data folder; root's is :data:`SYSTEM_HOME`.
+    """Directory of the local cluster: ``$PGHERD_HOME``, or else under the XDG data directory.
 
-    Root's pods run as a user who may not enter root's own folders, as these are on Debian. Root's data that are in the
-    XDG folder stay there.
+    Root uses :data:`SYSTEM_HOME`, because its pods run as a user who cannot enter root's home on Debian. If root
+    already has a cluster in the XDG directory, that one is used.
     """
     if folder := os.environ.get("PGHERD_HOME"):
         return Path(folder).expanduser().absolute()
@@ -51,7 +50,7 @@ class Invocation:
 
     @classmethod
     def of_words(cls, words: Sequence[str]) -> Invocation:
-        """The options that stand anywhere in a line which may not be complete."""
+        """Extract the global options from a possibly incomplete command line."""
         values: dict[str, str] = {}
         for word, following in zip(words, [*words[1:], ""], strict=True):
             option, is_one_word, value = word.partition("=")
@@ -75,25 +74,27 @@ class Invocation:
 
     @property
     def is_local(self) -> bool:
-        """The local cluster was chosen for want of another."""
+        """True if the local cluster was selected by default."""
         return self.kubeconfig is None and self.chosen is not None
 
     def namespace_of(self, manifest: Mapping[str, Any], usual: str = "") -> str:
-        """Where the object of a manifest belongs: its own word counts, then ours, then what is ``usual``.
+        """The object's namespace: from the manifest, else from ``--namespace``, else ``usual``.
 
-        Raises PgherdError where it contradicts ``--namespace``, as kubectl does: whoever names ``staging`` must not
-        change ``production`` because a file says so.
+        Like kubectl, raises PgherdError if the first two conflict. A user who passes ``staging`` must not change
+        ``production`` because a file says so.
         """
         metadata = manifest["metadata"]
         own = str(metadata.get("namespace") or "")
         if own and self.namespace and own != self.namespace:
-            cure = f"leave --namespace out, or the namespace out of the manifest of {metadata['name']}"
-            raise PgherdError(f"the manifest names the namespace {own}, and --namespace {self.namespace}. Cure: {cure}")
+            cure = f"omit --namespace, or remove the namespace from the manifest of {metadata['name']}"
+            raise PgherdError(
+                f"the manifest's namespace {own} conflicts with --namespace {self.namespace}. To fix: {cure}"
+            )
         return own or self.namespace or usual
 
     @asynccontextmanager
     async def session(self) -> AsyncIterator[Session]:
-        """A connection for the length of a command."""
+        """Connect for the duration of a command."""
         from pgherd.kube.client import connect
 
         kube = await connect(self.chosen, self.context)
@@ -105,7 +106,7 @@ class Invocation:
 
     @asynccontextmanager
     async def reading(self) -> AsyncIterator[ReadingSession]:
-        """The same for a command that only reads: it need not import what writes."""
+        """Connect for a read-only command, which avoids importing the full client."""
         from pgherd.kube.plain_connection import reader
 
         async with reader(self.chosen, self.context) as (kube, namespace):
@@ -119,13 +120,13 @@ class Invocation:
         except Unreachable as error:
             if self.is_local:
                 raise Unreachable(
-                    f"{error}. Cure: pgherd up (the local cluster of {default_home()} is chosen)"
+                    f"{error}. To fix: pgherd up (the local cluster in {default_home()} is selected)"
                 ) from error
             raise
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
-    """Run a command's coroutine to its end; Ctrl-C ends it quietly."""
+    """Run a command's coroutine. Ctrl-C exits without a traceback."""
     import asyncio
 
     try:
@@ -135,12 +136,12 @@ def run(work: Coroutine[Any, Any, T]) -> T:
 
 
 def confirm(question: str, *, yes: bool) -> None:
-    """Go on only after a yes. Raises PgherdError where nobody can be asked."""
+    """Ask for confirmation and exit if the user declines. Raises PgherdError without a terminal."""
     import sys
 
     if yes:
         return
     if not sys.stdin.isatty():
-        raise PgherdError(f"{question} Nobody can be asked here: give --yes to mean it")
+        raise PgherdError(f"{question} No terminal to ask on. Pass --yes to confirm.")
     if not typer.confirm(question, err=True):
         raise typer.Exit(1)

@@ -1,4 +1,4 @@
-"""``pgherd login``: a way into the database for the person who asks, for an hour."""
+"""``pgherd login``: a personal database login that is valid for one hour."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pgherd.kube.resources import SERVICES
 
 
 async def login(invocation: Invocation, name: str, database: str) -> None:
-    """Print a connection string: the one place where the password stands."""
+    """Print a connection string. The password appears nowhere else."""
     async with invocation.session() as session:
         await find(session, name)
         given = await logins.ask(session.kube, Key(session.namespace, name))

@@ -1,7 +1,6 @@
-"""``pgherd logs``: what the database container of a member writes (Patroni and PostgreSQL), or what all write.
+"""``pgherd logs``: the log of one member's database container, or the merged logs of all pods.
 
-Lines of several pods are printed in the order of their times. While they are followed, those that arrive within
-:data:`PAUSE` are put in order.
+Lines of several pods are sorted by time. With ``--follow``, lines that arrive within :data:`PAUSE` are sorted.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from pgherd.kube.resources import PODS
 
 PAUSE = 0.5
 LAST = 200
-"""Lines of each pod, when no number is given."""
+"""Default number of lines per pod."""
 
 
 async def show(invocation: Invocation, name: str, member: str, options: LogOptions) -> None:
@@ -32,7 +31,7 @@ async def show(invocation: Invocation, name: str, member: str, options: LogOptio
         pod = choose(await look(session, name), member)
         if not pod:
             await find(session, name)
-            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. Cure: pgherd status {name}")
+            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
         async for line in session.kube.logs(PODS.at(session.namespace, pod), options):
             sys.stdout.write(harmless(line) + "\n")
             sys.stdout.flush()
@@ -44,13 +43,13 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         pod = choose(await look(session, name), member)
         if not pod:
             await find(session, name)
-            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. Cure: pgherd status {name}")
+            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
         command = Command(["postgres-log", str(LAST if tail is None else tail)], CONTAINER, reads=True)
         try:
             done = await execute(session.kube, PODS.at(session.namespace, pod), command)
         except KubernetesError as error:
-            cure = f"pgherd logs {name} --member {pod} --previous has what the container wrote"
-            raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). Cure: {cure}") from None
+            cure = f"pgherd logs {name} --member {pod} --previous shows the container's log"
+            raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {cure}") from None
     if done.exit_code:
         raise PgherdError(f"{pod}: {done.stderr.decode('utf-8', 'replace').strip().partition('ERROR root: ')[2]}")
     for line in done.stdout.decode("utf-8", "replace").splitlines():
@@ -75,7 +74,7 @@ async def _pods(session: Session, name: str) -> Mapping[str, str]:
     pods = await sources(session, name)
     if not pods:
         await find(session, name)
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. Cure: pgherd status {name}")
+        raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
     return pods
 
 
@@ -105,7 +104,7 @@ def _print(lines: Iterable[LogLine], width: int) -> None:
 
 
 def choose(members: Members, member: str) -> str:
-    """Name of the pod: the one that is wanted, else the leader's, else the first; empty when there is none."""
+    """The requested member's pod, else the leader's, else the first. Empty if there are no pods."""
     if member:
         return members.find(member).name
     if members.leader is not None:

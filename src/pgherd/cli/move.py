@@ -1,4 +1,4 @@
-"""``pgherd move``: new volumes of the class and size that the manifest names, for all members, one after another."""
+"""``pgherd move``: moves the members, one at a time, to volumes of the manifest's class and size."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pgherd.errors import PgherdError
 
 BYTES = "SELECT sum(pg_database_size(oid)) + (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
 ROOM = 1.25
-"""Of what is used now: a volume that is full at once helps nobody."""
+"""Minimum size of the new volume, relative to current use."""
 
 
 async def move(invocation: Invocation, name: str, request: OperationRequest) -> None:
-    """Raises PgherdError when the data would not fit."""
+    """Request the move. Raises PgherdError if the data would not fit."""
     async with invocation.session() as session:
         await _require_room(session, name)
     await ask(invocation, name, request)
@@ -30,6 +30,6 @@ async def _require_room(session: Session, name: str) -> None:
     (used,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
     if int(used) * ROOM > parse(size):
         raise PgherdError(
-            f"databases and WAL have {readable(int(used))}, and spec.volume.size is {size}. "
-            "Cure: a size with a quarter more than they have"
+            f"databases and WAL use {readable(int(used))}, but spec.volume.size is {size}. To fix: choose a size at"
+            " least 25% above current use"
         )

@@ -1,4 +1,4 @@
-"""``pgherd now``: what waits for a maintenance window, or for a person's word, is done now."""
+"""``pgherd now``: runs changes that are waiting for a maintenance window or for approval."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from pgherd.client.views.overview import find
 
 
 async def let_go_on(invocation: Invocation, name: str, *, yes: bool, dry_run: bool) -> None:
-    """Show the steps, ask, and tell the operator."""
+    """Show the steps, ask for confirmation, and approve them."""
     async with invocation.session() as session:
         resource = await find(session, name)
         facts = await show_one(session, name, PlanOptions(now=True))
         if dry_run or not facts["steps"]:
             return
         if facts["impacts"]:
-            confirm(f"Do it now in {session.namespace}/{name} on {session.server}?", yes=yes)
+            confirm(f"Run these steps now in {session.namespace}/{name} on {session.server}?", yes=yes)
         until = await go_on(session, resource)
-    say(f"postgresqls.acid.zalan.do/{name}: nothing waits for a maintenance window until {until}")
+    say(f"postgresqls.acid.zalan.do/{name}: maintenance windows are ignored until {until}")

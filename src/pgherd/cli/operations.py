@@ -1,7 +1,6 @@
-"""``pgherd switchover`` and its sisters: each asks for one ``PostgresOperation`` and shows what comes of it.
+"""Commands such as ``switchover`` and ``restart``, which create a ``PostgresOperation`` and follow its progress.
 
-The operator carries it out, whether this program goes on watching or not. What a person is asked to confirm names the
-place and what clients will notice.
+The operator runs the operation even if the command exits. Each confirmation names the server and the client impact.
 """
 
 from __future__ import annotations
@@ -26,25 +25,25 @@ from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import Impact
 
 PAUSE = 0.3
-"""Seconds between two looks."""
+"""Polling interval in seconds."""
 TAKEN_UP_WITHIN = 20.0
-"""Seconds after which an operation that no operator has looked at is worth a word."""
+"""Seconds before warning that no operator has picked up the operation."""
 
-WHO_WAITS = "While writes pause, clients of the pooler wait, and all other sessions end."
+WHO_WAITS = "While writes pause, pooler clients wait and all other sessions are disconnected."
 CONSEQUENCES = {
-    "Switchover": "Sessions to the primary end; writes stop for some seconds.",
-    "Restart": "Sessions to the members that restart end; for the primary writes stop meanwhile.",
-    "Reload": "Nobody notices, unless the configuration itself changed.",
-    "Rebuild": "Its data are thrown away and copied anew; there is one healthy copy less meanwhile.",
-    "Pause": "Nobody takes over when the primary fails, until pgherd resume.",
-    "Resume": "Patroni decides again who leads.",
-    "Revert": f"What was written since the upgrade or restore is lost. {WHO_WAITS}",
-    "Confirm": "The data from before the upgrade or restore are removed; only the archive leads back then.",
-    "Move": "One after another, members get an empty volume and copy the data; writes stop for some seconds once.",
-    "Backup": "Nobody notices but the disk of the member that makes it.",
+    "Switchover": "Sessions on the primary are disconnected, and writes pause for a few seconds.",
+    "Restart": "Sessions on restarting members are disconnected. Writes pause while the primary restarts.",
+    "Reload": "Clients are not affected, unless the configuration changed.",
+    "Rebuild": "Its data is deleted and copied again. Until then, the cluster has one replica fewer.",
+    "Pause": "There will be no automatic failover until you run pgherd resume.",
+    "Resume": "Automatic failover will be enabled again.",
+    "Revert": f"All writes since the upgrade or restore will be lost. {WHO_WAITS}",
+    "Confirm": "The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
+    "Move": "Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
+    "Backup": "The only impact is disk load on the member that takes the backup.",
     "Rotate": (
         "Open connections continue. If the role keeps its name, the next login needs the new password from the Secret; "
-        "otherwise the former login works until it is removed."
+        "otherwise the previous login works until it is removed."
     ),
 }
 
@@ -53,7 +52,7 @@ ENDS_SESSIONS = frozenset({"Switchover", "Restart", "Revert", "Move"})
 
 @dataclass(frozen=True)
 class OperationRequest:
-    """What a person asks for. ``to`` and ``member`` are numbers or names of members; what is empty is left open."""
+    """A requested operation. ``to`` and ``member`` are member numbers or names; empty means unspecified."""
 
     action: str
     to: str = ""
@@ -65,7 +64,7 @@ class OperationRequest:
 
 
 async def ask(invocation: Invocation, name: str, request: OperationRequest) -> None:
-    """Ask for the operation, and return when it has ended. Raises PgherdError with the reason when it fails."""
+    """Request the operation and wait for it. Raises PgherdError with the reason if it fails."""
     async with invocation.session() as session:
         await find(session, name)
         members = await look(session, name)
@@ -86,7 +85,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         consequence = _loss(members, to) if request.action == "Failover" else CONSEQUENCES[request.action]
         confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
         operation = await requests.request(session, name, manifest)
-        output.note(f"PostgresOperation {operation.metadata.name} asks the operator for it")
+        output.note(f"PostgresOperation {operation.metadata.name} created")
         if request.action == "Rotate" and request.yes:
             output.note(consequence)  # no question was shown, and the effect comes hours later
         if request.wait:
@@ -94,7 +93,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
 
 
 async def _foretell(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
-    """Print the steps that the operation would bring, and nothing is asked for. False if it would do nothing."""
+    """Print the operation's steps without requesting it. Returns False if it would do nothing."""
     from pgherd.client.views.preview import Supposition, look_ahead
 
     operation = requests.as_operation(manifest)
@@ -103,7 +102,7 @@ async def _foretell(session: Session, name: str, manifest: Mapping[str, Any]) ->
     does_something = False
     for step in (item.step for item in ahead.steps):
         own = isinstance(step, ForOperation) and step.operation == operation.metadata.name
-        # A rotation is begun by the operation, and carried on by the operator as any other one.
+        # The operation only starts a rotation. The operator finishes it like a scheduled one.
         if own or (operation.spec.action == "Rotate" and step.subject != written):
             does_something = True
             output.say(f"{step.describe()}{'' if step.impact is Impact.NONE else f'   [{step.impact}]'}")
@@ -113,21 +112,21 @@ async def _foretell(session: Session, name: str, manifest: Mapping[str, Any]) ->
 
 
 def _loss(members: Members, to: str) -> str:
-    """What a failover gives up, as far as the members' last words tell."""
+    """Describe the data loss of a failover, based on the members' last reported WAL positions."""
     positions = {row.name: row.position for row in members.rows if row.position is not None}
     chosen, ahead = positions.get(to), max(positions.items(), key=lambda entry: entry[1], default=None)
     if chosen is None or ahead is None:
-        return f"How much {to} lacks is not known: what it does not have is lost."
+        return f"The lag of {to} is unknown. Any data that it has not received will be lost."
     if ahead[1] <= chosen:
-        return f"No member is known to have more than {to}; what only a lost member has is lost."
-    return f"{to} lacks {readable(ahead[1] - chosen)} that {ahead[0]} has: they are lost."
+        return f"No member is known to be ahead of {to}. Data that only a failed member has will be lost."
+    return f"{to} is {readable(ahead[1] - chosen)} behind {ahead[0]}. That data will be lost."
 
 
 async def follow(session: Session, operation: PostgresOperation) -> PostgresOperation:
-    """Print how far it is, until it has ended: as it was then. Raises PgherdError with the reason when it fails."""
+    """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
     what = "the check" if operation.spec.arguments.get("check") else operation.spec.action
-    shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows how far it is"
-    with leaving(f"{what} goes on without this command; {shown}"):
+    shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
+    with leaving(f"{what} continues without this command; {shown}"):
         return await _follow(session, operation)
 
 
@@ -143,7 +142,7 @@ async def _follow(session: Session, operation: PostgresOperation) -> PostgresOpe
                     output.note(f"  {message}")
                 if not status.phase and not warned and loop.time() > begin + TAKEN_UP_WITHIN:
                     warned = True
-                    output.note("  no operator has taken it up yet. Cure: pgherd doctor", style="yellow")
+                    output.note("  no operator has picked it up yet. To fix: pgherd doctor", style="yellow")
                 await asyncio.sleep(0 if present.is_finished else PAUSE)
             break
         except (Unreachable, Overloaded):

@@ -1,8 +1,8 @@
-"""How answers look: aligned columns, coloured on a terminal and plain elsewhere; JSON and YAML for programs.
+"""Output formats: aligned tables for users, JSON and YAML for scripts.
 
-Elsewhere than on a terminal nothing is folded, shortened or coloured, so that output can be cut and compared.
+Output is wrapped and coloured only on a terminal, so piped output works with ``cut`` and ``diff``.
 
-Rich is imported by what uses it: that takes as long as rendering a cluster.
+Rich is imported lazily, because the import takes as long as rendering a cluster.
 """
 
 from __future__ import annotations
@@ -31,17 +31,19 @@ class Format(StrEnum):
 
     @property
     def for_programs(self) -> bool:
-        """JSON or YAML."""
+        """True for JSON and YAML."""
         return self in (Format.JSON, Format.YAML)
 
 
 GAP = 3
-"""Blanks between two columns."""
+"""Spaces between columns."""
 UNFOLDED = 19
-"""Characters: as long as a date with its time, which stays on one line."""
+"""Minimum width of a wrapped column. It keeps a timestamp on one line."""
 CONTROL = {code: f"\\x{code:02x}" for code in (*range(32), *range(127, 160)) if chr(code) not in "\t\n"}
-"""Signs that steer a terminal. Names of roles and tables are anybody's, and errors, events and logs repeat them: what
-they say must not be able to hide a line, or to write another."""
+"""Escapes for terminal control characters.
+
+Errors, events and logs repeat untrusted role and table names, which must not be able to hide or forge a line.
+"""
 
 _commands = PrintedCommands()
 
@@ -66,7 +68,7 @@ def errors() -> Console:
 
 
 def data(value: Any, form: Format) -> None:
-    """Print for a program. ``value`` is made of plain mappings, lists and scalars."""
+    """Print plain mappings, lists and scalars as JSON or YAML."""
     if form is Format.JSON:
         sys.stdout.write(json.dumps(value, indent=2, ensure_ascii=False) + "\n")
     else:
@@ -76,9 +78,9 @@ def data(value: Any, form: Format) -> None:
 
 
 def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-    """Print aligned columns; an empty cell is shown as it is, ``None`` as a dash.
+    """Print aligned columns, with a dash for ``None``.
 
-    On a terminal that is too narrow for them long texts are folded inside their column, never a single word.
+    On a narrow terminal, long cells wrap within their column. Words are never split.
     """
     from rich.text import Text
 
@@ -98,7 +100,7 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
 
 
 def _fitted(lines: Sequence[Sequence[str]], widths: Sequence[int], room: int) -> list[int]:
-    """Widths that fit, taken from the widest columns, as far as the longest words allow it."""
+    """Shrink the widest columns until the table fits, but never below their longest word."""
     words = [max(len(word) for cell in column for word in cell.split() or ("",)) for column in zip(*lines, strict=True)]
     least = [min(width, max(word, UNFOLDED)) for width, word in zip(widths, words, strict=True)]
     fitted = list(widths)
@@ -117,21 +119,21 @@ def _folded(cell: str, width: int) -> list[str]:
 
 
 def say(message: str = "", style: str = "") -> None:
-    """One line of an answer."""
+    """Print one line of the result on standard output."""
     from rich.text import Text
 
     console().print(Text(shown(message), style=style))
 
 
 def note(message: str, style: str = "") -> None:
-    """One line about what happens, on standard error."""
+    """Print one line of progress or a warning on standard error."""
     from rich.text import Text
 
     errors().print(Text(shown(message), style=style))
 
 
 def heading(title: str, details: Mapping[str, object]) -> None:
-    """A title with what belongs to it in lines ``name: value``; empty values are left out."""
+    """Print a title followed by ``name: value`` lines. Empty values are omitted."""
     from rich.markup import escape
     from rich.text import Text
 
@@ -143,7 +145,7 @@ def heading(title: str, details: Mapping[str, object]) -> None:
 
 
 def shown(message: str) -> str:
-    """A message as it is printed: harmless, and with complete commands."""
+    """Escape control characters in a message and add the global options to its commands."""
     return harmless(_commands.complete(message))
 
 
@@ -154,7 +156,7 @@ def called_with(commands: PrintedCommands) -> None:
 
 
 def harmless(text: str) -> str:
-    """The text as it is, with :data:`CONTROL` signs written out."""
+    """Escape the :data:`CONTROL` characters."""
     return text.translate(CONTROL)
 
 

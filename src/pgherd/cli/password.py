@@ -1,4 +1,4 @@
-"""``pgherd password``: the password of a role, for a command substitution; on standard output and nowhere else."""
+"""``pgherd password``: prints a role's password for command substitution."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from pgherd.errors import PgherdError
 
 
 async def show(invocation: Invocation, name: str, user: str) -> None:
-    """Print it."""
+    """Print the password on standard output only."""
     async with invocation.session() as session:
         members = await look(session, name)
         if not members.labels:
             await find(session, name)
-            raise PgherdError(f"postgresql {session.namespace}/{name} has no members yet, so no role")
+            raise PgherdError(f"postgresql {session.namespace}/{name} has no members or roles yet")
         role = user or members.superuser
         secrets = await credentials(session, members)
         if role not in secrets:
             there = ", ".join(sorted(secrets)) or "none"
-            raise PgherdError(f"no Secret of {session.namespace}/{name} is for role {role}; there are: {there}")
+            raise PgherdError(f"{session.namespace}/{name} has no Secret for role {role}; roles with a Secret: {there}")
         value = secrets[role].data["password"]
     sys.stdout.write(value.reveal() + "\n")

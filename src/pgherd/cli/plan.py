@@ -27,8 +27,10 @@ from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wa
 
 @dataclass(frozen=True)
 class PlanOptions:
-    """How to show it. ``configuration`` is NAMESPACE/NAME, empty to find it. ``now``: as if nothing waited for a
-    maintenance window."""
+    """Options of ``plan``.
+
+    ``configuration`` is NAMESPACE/NAME, or empty to detect it. ``now`` ignores maintenance windows.
+    """
 
     reasons: bool = False
     form: Format = Format.TABLE
@@ -58,10 +60,10 @@ async def show_supposed(session: Session, name: str, options: PlanOptions, suppo
 
 
 async def preview(invocation: Invocation, name: str, files: Sequence[str], options: PlanOptions) -> bool:
-    """Print what the operator would do after an apply of these files; whether that is anything.
+    """Print the steps that applying these files would cause. Returns True if there are any.
 
-    Only the cluster ``name`` counts, if one is named. Raises PgherdError at the end when the operator would refuse a
-    manifest: that is another answer than "nothing to do".
+    A ``name`` selects one cluster. If the operator would reject a manifest, raises PgherdError after printing, so that
+    scripts can tell a rejection from "nothing to do".
     """
     would_act, refused = False, []
     async with invocation.session() as session:
@@ -73,12 +75,12 @@ async def preview(invocation: Invocation, name: str, files: Sequence[str], optio
             would_act = would_act or bool(facts["steps"])
             refused += [facts["cluster"]] if facts["refused"] else []
     if refused:
-        raise PgherdError(f"the operator would refuse {', '.join(refused)}, and leave what is there as it is")
+        raise PgherdError(f"the operator would refuse {', '.join(refused)} and change nothing")
     return would_act
 
 
 async def preview_one(session: Session, manifest: Mapping[str, Any], options: PlanOptions) -> dict[str, Any]:
-    """Print what an apply of one manifest brings, in the session's namespace, and return it as plain data."""
+    """Print the forecast for one manifest in the session's namespace, and return it as plain data."""
     look = await look_ahead(
         session, manifest["metadata"]["name"], options.configuration, Supposition(manifest=manifest, now=options.now)
     )
@@ -88,16 +90,16 @@ async def preview_one(session: Session, manifest: Mapping[str, Any], options: Pl
 
 
 def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
-    """Raises PgherdError with line and cure of each fault that an apply would stop at."""
+    """Load the manifests. Raises PgherdError with the line and fix of each error that would stop an apply."""
     manifests = postgresqls(files)
     chosen = [one for one in manifests if name in ("", (one.content.get("metadata") or {}).get("name"))]
     if not chosen:
-        raise PgherdError(f"{', '.join(files)}: holds no postgresql {name}. Cure: name another file")
+        raise PgherdError(f"{', '.join(files)}: contains no postgresql {name}. Check the name and the file")
     faults = [
         f"\n  {one.place(fault)}: {fault}" for one in chosen for fault in findings(one.document, created=True).faults
     ]
     if faults:
-        raise PgherdError(f"this cannot be applied, so nothing is foretold:{''.join(faults)}")
+        raise PgherdError(f"cannot preview an invalid manifest:{''.join(faults)}")
     return [one.content for one in chosen]
 
 
@@ -109,8 +111,7 @@ def _show(facts: dict[str, Any], options: PlanOptions) -> None:
 
 
 async def facts_of(session: Session, look: LookAhead, options: PlanOptions) -> dict[str, Any]:
-    """The forecast as plain data. ``pass`` is that of the operator in which a step comes: clients notice at most one
-    step of each."""
+    """The forecast as plain data. ``pass`` numbers the operator's passes. At most one step per pass affects clients."""
     detailed = options.reasons or options.form.for_programs
     plan, ahead = look.planned.plan, look.forecast
     steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
@@ -151,7 +152,7 @@ async def facts_of(session: Session, look: LookAhead, options: PlanOptions) -> d
 
 
 def _totals(forecast: Forecast) -> dict[str, Any]:
-    """Of all steps: what clients notice, and how many seconds it takes."""
+    """Total client impact, duration and write pause of all steps."""
     return {
         "impacts": _impacts([item.step for item in forecast.steps]),
         "seconds": forecast.seconds,
@@ -160,15 +161,15 @@ def _totals(forecast: Forecast) -> dict[str, Any]:
 
 
 def _impacts(steps: Sequence[Step]) -> dict[str, int]:
-    """What clients notice of all of it → how often."""
+    """Count the steps that affect clients, by impact."""
     return dict(Counter(str(step.impact) for step in steps if step.impact not in (Impact.NONE, Impact.RELOAD)))
 
 
 def _noticed(facts: Mapping[str, Any]) -> str:
-    """What clients notice, and how long it takes."""
+    """Summarize client impact and duration in one sentence."""
     noticed = ", ".join(f"{impact} ({count})" for impact, count in facts["impacts"].items())
     ends = facts["writePause"] and str(Impact.AWAY) not in facts["impacts"]
-    pause = f"; nobody can write for about {in_words(facts['writePause'])}" if ends else ""
+    pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
     return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"
 
@@ -180,7 +181,7 @@ def _faults(look: LookAhead, plan: Plan) -> list[str]:
 
 
 def _waits(steps: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """What holds single steps back, and from when on those go on that wait for a window."""
+    """Describe why steps wait, and when their maintenance window opens."""
     begins = None
     for step in steps:
         if step["begins"] != begins:
@@ -192,7 +193,7 @@ def _waits(steps: Sequence[Mapping[str, Any]]) -> Iterator[str]:
 
 
 async def _changes(session: Session, step: Step) -> list[str]:
-    """Field by field what a step changes, asked of the API server by a dry run."""
+    """The fields that a step changes, according to a dry run on the API server."""
     if isinstance(step, PatchDynamicConfiguration):
         return [f"{path}: {_value(step.patch, path)}" for path in leaves(step.patch)]
     if not isinstance(step, Apply) or not step.exists:
@@ -249,7 +250,7 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
     for reason in facts["waitsFor"] if not steps else ():
         output.say(f"waits for   {reason}")
     for fault in facts["faults"]:
-        output.say(f"fault       {fault}", style="red")
+        output.say(f"error       {fault}", style="red")
     for notice in facts["notices"]:
         output.say(f"notice      {notice}", style="yellow")
     if options.reasons:

@@ -1,7 +1,7 @@
-"""``pgherd plan --config new.yaml``: which clusters a change of the operator's configuration touches, and how.
+"""``pgherd plan --config new.yaml``: the effect of a new operator configuration on each cluster.
 
-With files nothing is asked of any cluster. Otherwise the resources and the objects that either configuration names are
-read from the API server; nothing is written, and no pod is asked.
+With manifest files, this works offline. Otherwise it reads the clusters, and the objects that either configuration
+refers to, from the API server. It writes nothing and contacts no pod.
 """
 
 from __future__ import annotations
@@ -37,8 +37,11 @@ Contexts = Callable[[Postgresql, OperatorConfiguration], Awaitable[Context]]
 
 @dataclass(frozen=True)
 class ConfigurationChange:
-    """``config`` is the new configuration, ``against`` a file with the present one, ``files`` manifests, ``name`` one
-    cluster; ``configuration`` names the present one in the cluster."""
+    """Options of ``plan --config``.
+
+    ``config`` is the new file. The current configuration is the file ``against`` or the live object ``configuration``.
+    ``files`` are manifests, and ``name`` selects one cluster.
+    """
 
     config: str
     against: str = ""
@@ -48,7 +51,7 @@ class ConfigurationChange:
 
 
 async def show(invocation: Invocation, change: ConfigurationChange, form: Format, *, reasons: bool) -> None:
-    """Print the options that differ, and every cluster with what it would undergo; all steps of one that is named."""
+    """Print the changed options and their effect on each cluster. For a named cluster, also print the steps."""
     new = of_file(change.config)
     steps: list[dict[str, str]] = []
     if change.files:
@@ -70,7 +73,7 @@ async def show(invocation: Invocation, change: ConfigurationChange, form: Format
 
 
 async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> list[dict[str, str]]:
-    """What the operator would do with one living cluster, to the end."""
+    """All steps that the operator would take for one running cluster."""
     from pgherd.client.views.preview import Supposition, look_ahead
 
     ahead = await look_ahead(session, change.name, change.configuration, Supposition(config=new.config))
@@ -79,7 +82,7 @@ async def _steps(session: Session, change: ConfigurationChange, new: Settings) -
 
 
 async def _of_cluster(session: Session, invocation: Invocation) -> list[Any]:
-    """Of one namespace when it was named; else of all, or of our own where that is all that we may see."""
+    """List clusters in the requested namespace, else in all. Falls back to the current one if that is forbidden."""
     from pgherd.kube.client import Selection
     from pgherd.kube.resources import POSTGRESQLS
 
@@ -97,7 +100,7 @@ def _chosen(manifests: list[Any], name: str) -> list[Any]:
         return manifests
     chosen = [manifest for manifest in manifests if (manifest.get("metadata") or {}).get("name") == name]
     if not chosen:
-        raise PgherdError(f"postgresql {name} is not among them. Cure: pgherd get -A lists what there is")
+        raise PgherdError(f"postgresql {name} not found. List the clusters with pgherd get -A")
     return chosen
 
 
@@ -106,7 +109,7 @@ async def _offline(manifest: Postgresql, config: OperatorConfiguration) -> Conte
 
 
 def _reader(session: Session, old: Settings) -> Contexts:
-    """Contexts with what the configuration names in the cluster."""
+    """Return a context builder that reads the objects named by the configuration."""
     from pgherd.observe.named_objects import NamedObjectsReader
 
     named = NamedObjectsReader(session.kube, old.namespace or session.namespace)
@@ -130,9 +133,9 @@ def _reader(session: Session, old: Settings) -> Contexts:
 
 
 async def _seen(session: Session, manifest: Postgresql) -> Observed:
-    """The StatefulSet and the master service: they tell the version that pods are told, and who made the cluster.
+    """Read the StatefulSet and master Service, which show the pods' version and which operator created them.
 
-    What is not there, or what we may not see, is left out.
+    Missing or forbidden objects are omitted.
     """
     from pgherd.kube.resources import SERVICES, STATEFUL_SETS
 
@@ -208,7 +211,7 @@ def _print(facts: dict[str, Any], form: Format, *, reasons: bool) -> None:
         output.say("no option differs")
     output.say()
     output.table(
-        ["CLUSTER", "UNDERGOES", "OBJECTS"],
+        ["CLUSTER", "EFFECT", "OBJECTS"],
         [
             [name, entry["undergoes"], "; ".join(entry["faults"]) or ", ".join(_objects(entry["changes"])) or None]
             for name, entry in facts["clusters"].items()
@@ -222,7 +225,7 @@ def _print(facts: dict[str, Any], form: Format, *, reasons: bool) -> None:
         output.say(f"{note}.")
     if limit := facts["clustersAtATime"]:
         output.say(
-            f"at most {limit} clusters at a time (max_updating_clusters), and no more when one does not get well"
+            f"at most {limit} clusters at a time (max_updating_clusters); the rollout stops if one stays unhealthy"
         )
     if facts["steps"]:
         output.say()

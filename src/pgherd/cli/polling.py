@@ -1,6 +1,6 @@
-"""Waiting for something on the API server: looked at again and again, with a deadline and a word about it.
+"""Polls the API server, with deadlines and progress messages.
 
-A command that ends while it waits says what it leaves behind: Ctrl-C ends the command, not what it has asked for.
+Ctrl-C stops the command but not the work that it requested, so an interrupted command says what is still running.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ PAUSE, LONG_PAUSE = 0.3, 1.0
 
 
 async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str) -> T:
-    """The first answer of ``look`` that is not None. Raises PgherdError with ``otherwise`` after so many seconds.
+    """Poll until the result is not None. Raises PgherdError with ``otherwise`` on timeout.
 
-    A server that does not answer for a moment is asked again.
+    An unreachable or overloaded server is retried.
     """
     loop = asyncio.get_running_loop()
     end = loop.time() + seconds
@@ -42,8 +42,7 @@ async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwi
 
 
 async def tell_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
-    """Print what the operator waits for, and how far members have copied their data, until this is ``reached``, however
-    long it takes."""
+    """Print the progress of the operator and the members until ``reached`` is true. There is no timeout."""
     said: set[str] = set()
     while True:
         present: set[str] = set()
@@ -66,7 +65,7 @@ async def is_ready(session: Session, cluster: str) -> bool:
 
 @contextmanager
 def leaving(sentence: str, ended_by: type[BaseException] = asyncio.CancelledError) -> Iterator[None]:
-    """Say the sentence when the block does not get to its end; by default only when a person interrupts it."""
+    """Print the sentence if ``ended_by`` aborts the block. By default, that is an interrupt by the user."""
     try:
         yield
     except ended_by:

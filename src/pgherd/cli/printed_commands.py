@@ -1,8 +1,7 @@
-"""Commands in messages, with the options that lead to the same cluster.
+"""Adds the global options to commands that appear in messages.
 
-Messages come from everywhere, also from the operator, which does not know how this program was called. ``pgherd status
-acid-shop`` in an answer to ``pgherd -n prod psql acid-shop`` would find nothing. So the options are added where a
-message is printed.
+Some messages come from the operator, which does not know the command line. After ``pgherd -n prod psql acid-shop``, the
+hint ``pgherd status acid-shop`` would find nothing. So the options are added when a message is printed.
 """
 
 from __future__ import annotations
@@ -16,10 +15,10 @@ NAMED = re.compile(r"(^|\s)(-n|--namespace)\b")
 
 
 class PrintedCommands:
-    """``options`` that this program was called with, by name; ``words`` are the others.
+    """Completes commands with this invocation's global ``options``. ``words`` are its arguments.
 
-    Only what follows one of the words is a command: the name of a cluster, or one that begins like it, such as that of
-    a copy. Other texts only mention a command, as ``pgherd restore has it sent``.
+    A match is a command only if its name starts with one of the words, like the name of the cluster or its clone. This
+    excludes prose such as ``pgherd restore archives it``.
     """
 
     def __init__(self, options: Mapping[str, str | None] | None = None, words: Sequence[str] = ()) -> None:

@@ -1,7 +1,7 @@
-"""``pgherd promote``, ``pgherd demote`` and ``pgherd switchover --to-cluster``: which of two clusters takes writes.
+"""``pgherd promote``, ``pgherd demote`` and ``pgherd switchover --to-cluster``.
 
-The wish is ``spec.standby`` in the manifests; the operator fulfils it once nothing is lost by it. This program changes
-the manifests and follows what comes of it. It may be ended at any time and called again: it goes on from what is there.
+These commands edit ``spec.standby`` and follow the progress. The operator changes roles once no data can be lost. An
+interrupted command can be run again and resumes from the current state.
 """
 
 from __future__ import annotations
@@ -22,22 +22,22 @@ from pgherd.kube.resources import POSTGRESQLS
 
 
 async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
-    """Take ``spec.standby`` out of the manifest, and wait until the cluster takes writes."""
+    """Remove ``spec.standby`` and wait until the cluster accepts writes."""
     async with invocation.session() as session:
         await find(session, name)
-        warning = " Its source is not asked: both may take writes from then on." if force else ""
+        warning = " Its source is not checked, so both clusters may accept writes." if force else ""
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}?{warning}", yes=yes)
         await _set_source(session, name, None)
         if force:
             await _operate(session, name, "Promote")
-        await _wait(session, name, "f", "takes writes")
+        await _wait(session, name, "f", "accepts writes")
 
 
 async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
         await find(session, name)
-        loss = " What it has and the other lacks is lost." if force else ""
+        loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
             f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
             yes=yes,
@@ -49,30 +49,32 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
 
 
 async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) -> None:
-    """``other``, a standby cluster of ``name``, takes the writes, and ``name`` becomes its standby.
+    """Promote the standby cluster ``other`` and make ``name`` its standby.
 
     ``name`` stops first, so no row is lost; writes stop until ``other`` is promoted.
     """
     async with invocation.session() as session:
         source, begun = await _source(session, other), await _source(session, name) == other
         if source != name and not (begun and not source):
-            raise PgherdError(f"{other} is no standby cluster of {name}: its spec.standby.standby_host is not {name}")
+            raise PgherdError(
+                f"{other} is not a standby cluster of {name}: its spec.standby.standby_host is not {name}"
+            )
         confirm(
-            f"Let {other} take the writes of {session.namespace}/{name} on {session.server}, and {name} follow it? "
-            "Writes stop for about half a minute.",
+            f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
+            " about half a minute.",
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
-        with leaving(f"this has ended half-way: neither cluster may take writes. Cure: {again}", BaseException):
+        with leaving(f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException):
             await _set_source(session, name, other)
             await _wait(session, name, "t", f"follows {other}")
             await _set_source(session, other, None)
-            await _wait(session, other, "f", "takes writes")
-        output.say(f"back again: pgherd switchover {other} --to-cluster {name}")
+            await _wait(session, other, "f", "accepts writes")
+        output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
 
 async def _source(session: Session, name: str) -> str:
-    """The cluster of this namespace that its manifest says it follows, or another host; empty for none."""
+    """The standby's source: a cluster in this namespace, or a host. Empty if it has none."""
     standby = (await find(session, name))["spec"].get("standby") or {}
     host = str(standby.get("standby_host") or "")
     cluster, _, place = host.partition(".")
@@ -80,7 +82,7 @@ async def _source(session: Session, name: str) -> str:
 
 
 async def _set_source(session: Session, name: str, source: str | None) -> None:
-    """Without one the section goes."""
+    """Set the standby's source, or remove ``spec.standby`` if ``source`` is None."""
     patch: dict[str, Any] = {"spec": {"standby": {"standby_host": source} if source else None}}
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
 
@@ -99,12 +101,12 @@ async def _wait(session: Session, name: str, in_recovery: str, what: str) -> Non
         output.say(f"{members.leader.name} {what}")
         return True
 
-    with leaving(f"the operator goes on without this command, until {session.namespace}/{name} {what}"):
+    with leaving(f"the operator continues without this command, until {session.namespace}/{name} {what}"):
         await tell_until(session, name, reached)
 
 
 async def _is_in_recovery(session: Session, pod: str, user: str) -> str:
-    """Empty while the server does not answer. Patroni names the new role before the server has it."""
+    """Ask PostgreSQL itself, because Patroni reports a new role early. Empty if the server is unreachable."""
     try:
         (answer,) = await rows(session, pod, user, "SELECT pg_is_in_recovery()")
     except KubernetesError:

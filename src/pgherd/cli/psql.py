@@ -1,4 +1,4 @@
-"""``pgherd psql``: psql in the primary's pod, so it works wherever exec does, without a way to the database's port."""
+"""``pgherd psql``: runs psql in the primary's pod, so it needs exec but no route to the database port."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ END_OF_FILE = b"\n;\n\\q\n"
 
 @dataclass(frozen=True)
 class Psql:
-    """A call of psql: its own arguments in their order, and the content of files that it reads.
+    """Arguments for psql, in order, and the content of its input files.
 
     ``interactive``: it reads a terminal, or the standard input of this program.
     """
@@ -51,13 +51,13 @@ class Psql:
 
 
 def psql_call(words: Sequence[str]) -> Psql:
-    """Read the arguments of psql. Files named with -f are files of this machine, not of the pod.
+    """Parse psql's arguments. Files given with -f are read locally, not in the pod.
 
     Raises PgherdError for unknown options and files that cannot be read.
     """
     words = list(words)
     if "--" in words:
-        # It was needed here before psql's own options.
+        # Earlier releases required this separator before psql's options.
         words.remove("--")
     try:
         options, rest = getopt.gnu_getopt(words, OPTIONS, LONG_OPTIONS)
@@ -83,7 +83,7 @@ def _read(file: str) -> bytes:
     try:
         return Path(file).expanduser().read_bytes()
     except OSError as error:
-        raise PgherdError(f"psql -f {file}: {error.strerror}. Name a file of this machine") from None
+        raise PgherdError(f"psql -f {file}: {error.strerror}. The path must be a local file") from None
 
 
 async def run(invocation: Invocation, name: str, call: Psql) -> int:
@@ -109,11 +109,11 @@ async def run(invocation: Invocation, name: str, call: Psql) -> int:
 
 
 async def primary(session: Session, name: str, members: Members) -> str:
-    """Name of the leader's pod. Raises PgherdError that says what there is instead."""
+    """Name of the leader's pod. Without a leader, raises PgherdError with the members' states."""
     if members.leader is not None:
         return members.leader.name
     resource = await find(session, name)
     if resource["spec"].get("hibernated") and not members.rows:
-        raise PgherdError(f"postgresql {session.namespace}/{name} sleeps. Cure: pgherd wake {name}")
+        raise PgherdError(f"postgresql {session.namespace}/{name} is hibernated. To fix: pgherd wake {name}")
     states = ", ".join(f"{row.name} ({row.trouble or row.state or 'starting'})" for row in members.rows) or "no members"
-    raise PgherdError(f"postgresql {session.namespace}/{name} has no primary: {states}. Cure: pgherd status {name}")
+    raise PgherdError(f"postgresql {session.namespace}/{name} has no primary: {states}. To fix: pgherd status {name}")

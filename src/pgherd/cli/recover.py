@@ -1,4 +1,4 @@
-"""``pgherd bring-back``: one table or one database of a look into the past, into the cluster that lives."""
+"""``pgherd recover``: copies a table or database from a temporary clone into the running cluster."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
 USUAL = "postgres"
-"""The database of a table, where none is named."""
+"""Default database of a table."""
 
 
 @dataclass(frozen=True)
 class Lost:
-    """``table`` empty: the whole database. ``look``: the cluster that shows the past, by default NAME-look."""
+    """Options of ``recover``. An empty ``table`` means the whole database. ``clone`` defaults to NAME-look."""
 
     table: str
     database: str
@@ -34,13 +34,13 @@ class Lost:
 
 
 async def bring_back(invocation: Invocation, name: str, lost: Lost) -> None:
-    """Say what comes where, ask, and do it."""
+    """Describe the copy, ask for confirmation, and run it."""
     async with invocation.session() as session:
         await find(session, name)
         look = await find(session, lost.look or usual_name(name))
         moment_of(look)
         if (source := look["spec"]["clone"]["cluster"]) != name:
-            raise PgherdError(f"{look['metadata']['name']} shows the past of {source}, not of {name}")
+            raise PgherdError(f"{look['metadata']['name']} is a clone of {source}, not of {name}")
         database = (lost.database if lost.table else "") or USUAL
         past = await server(session, look["metadata"]["name"], database)
         living = await server(session, name, database)
@@ -54,48 +54,46 @@ async def _table(session: Session, servers: tuple[Server, Server], lost: Lost, l
     past, living = servers
     moment = moment_of(look)
     table = await find_table(past, living, lost.table, moment)
-    where = f"{table.origin} of {here(moment)} ({readable(table.size)})"
+    where = f"{table.origin} as of {here(moment)} ({readable(table.size)})"
     if table.beside:
-        output.note(f"{table.origin} is there and stays as it is; the earlier one comes beside it, as {table.name}")
+        output.note(f"{table.origin} exists and is not changed; the recovered table is named {table.name}")
     if lost.dry_run:
-        output.say(f"{where} would come into {living.cluster} as {table.name}")
+        output.say(f"{where} would be copied into {living.cluster} as {table.name}")
         return
-    confirm(f"Bring {where} into {session.namespace}/{living.cluster} as {table.name}?", yes=lost.yes)
+    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {table.name}?", yes=lost.yes)
     brought = await bring_table(past, living, table)
     output.say(f"{table.name} is in {living.cluster}, as it was at {here(moment)}")
     if table.beside:
-        output.say("it has no foreign keys and no triggers, so that it takes no part in what is done to the other one")
+        output.say("it has no foreign keys or triggers, so it is independent of the current table")
     for statement, words in brought.links:
-        output.note(f"this was refused: {words}", style="yellow")
+        output.note(f"this statement failed: {words}", style="yellow")
         output.note(f"  {statement};")
     for publication in brought.publications:
-        output.note(
-            f"subscribers of {publication} miss it. Cure: ALTER PUBLICATION {publication} ADD TABLE {table.name}"
-        )
+        output.note(f"it is no longer in {publication}. To fix: ALTER PUBLICATION {publication} ADD TABLE {table.name}")
     if brought.views:
-        output.note(f"what used it went with it: {', '.join(brought.views)}")
-        output.note(f"  {command(living.cluster, lost, brought.views[0])} brings one back")
+        output.note(f"dependent views are missing: {', '.join(brought.views)}")
+        output.note(f"  {command(living.cluster, lost, brought.views[0])} recovers the first")
 
 
 def command(cluster: str, lost: Lost, table: str) -> str:
-    """The command that brings another table back from the same database of the same look."""
+    """The command that recovers another table from the same clone and database."""
     options = {"--table": table, "--dbname": lost.database, "--from": lost.look}
     words = [word for name, value in options.items() if value for word in (name, value)]
-    return shlex.join(["pgherd", "bring-back", cluster, *words])
+    return shlex.join(["pgherd", "recover", cluster, *words])
 
 
 async def _database(session: Session, servers: tuple[Server, Server], lost: Lost, look: Object) -> None:
     past, living = servers
     moment = moment_of(look)
     database = await find_database(past, living, lost.database, moment)
-    where = f"database {database.name} of {here(moment)} ({readable(database.size)})"
+    where = f"database {database.name} as of {here(moment)} ({readable(database.size)})"
     if database.beside:
-        output.note(f"database {database.name} is there and stays as it is; the earlier one gets another name")
+        output.note(f"database {database.name} exists and is not changed; the recovered one gets another name")
     if lost.dry_run:
-        output.say(f"{where} would come into {living.cluster} as {database.place}")
+        output.say(f"{where} would be copied into {living.cluster} as {database.place}")
         return
-    confirm(f"Bring {where} into {session.namespace}/{living.cluster} as {database.place}?", yes=lost.yes)
+    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {database.place}?", yes=lost.yes)
     name = await bring_database(past, living, database)
     output.say(f"database {name} is in {living.cluster}, as it was at {here(moment)}")
     if name != database.name:
-        output.say("ALTER DATABASE … RENAME TO … exchanges them, while nobody is connected to either")
+        output.say("to swap them, disconnect all clients from both and use ALTER DATABASE … RENAME TO …")

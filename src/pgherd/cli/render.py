@@ -1,7 +1,7 @@
-"""``pgherd render``: all children of a manifest as YAML, in the order of creation, without a cluster.
+"""``pgherd render``: prints the child objects of a manifest in creation order. Works offline.
 
-Passwords are drawn in the cluster, so a placeholder stands in their place. It is no base64 on purpose: an API server
-refuses it, so that nobody creates a database whose password is known from this program.
+The operator generates passwords, so they appear as placeholders. These are deliberately invalid base64: the API server
+rejects them, so the output cannot create a database with a known password.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from pgherd.facts.secret import Secret
 
 
 def render(files: Sequence[str], config: str, form: str) -> None:
-    """Print; what is wrong is told with its line, and then nothing is printed. Raises PgherdError."""
+    """Print the objects. If a manifest is invalid, print only the errors and raise PgherdError."""
     settings = of_option(config)
     resources = postgresqls(files)
     for sentence in unseen(settings.config):
         _tell(sentence)
     sound = [_is_sound(manifest, settings.config) for manifest in resources]
     if not all(sound):
-        raise PgherdError("nothing is rendered. Cure: mend what is named above")
+        raise PgherdError("nothing was rendered. Fix the errors above")
     manifests = [child for manifest in resources for child in _children(manifest, settings.config)]
     if form == "json":
         import json
@@ -53,7 +53,7 @@ def _is_sound(resource: ObjectInFile, config: OperatorConfiguration) -> bool:
 
 
 def _tell(line: str) -> None:
-    """Not by rich, whose import takes longer than everything else here."""
+    """Print on standard error without Rich, whose import takes longer than the whole command."""
     sys.stderr.write(f"{line}\n")
 
 

@@ -1,8 +1,8 @@
-"""``pgherd report``: everything that helps to understand a cluster, in one file that may be sent to others.
+"""``pgherd report``: a support bundle that can be shared.
 
-Invariant: no value of a Secret, a variable, a key or a password is in it. What an object has at a place for secrets is
-hidden by its place (:mod:`pgherd.facts.redaction`), then every text goes through :mod:`pgherd.facts.redaction`, which
-knows those same values and whatever looks like one. What could not be read is named in ``about.txt`` and stops nothing.
+Invariant: it contains no Secret value, environment value, key or password. :mod:`pgherd.facts.redaction` first hides
+sensitive fields, then scrubs all text for their values and for anything that looks like a secret. Unreadable parts are
+listed in ``about.txt`` and do not fail the command.
 """
 
 from __future__ import annotations
@@ -40,26 +40,26 @@ from pgherd.kube.resources import CHILDREN, PODS, POSTGRES_OPERATIONS, SECRETS, 
 from pgherd.observe.history import read_history
 
 LINES = 2000
-"""Of each log."""
+"""Number of lines per log."""
 SHORTEST_VARIABLE = 8
-"""A shorter value of a variable may be a word like "true"; it is hidden at its own place only."""
-README = """What pgherd knows about {cluster}, read at {time} with pgherd {version} from {server}.
+"""Shorter values may be ordinary words like "true", so they are hidden only in their own field."""
+README = """Report on {cluster}, collected at {time} with pgherd {version} from {server}.
 
-No password, key or value of a variable is in here: {hidden} stands in their place. Names of objects, databases, roles
-and hosts are, and so are statements that the server wrote into its log. Look through it before you send it.
+Passwords, keys and environment values are replaced with {hidden}. Names of objects, databases, roles
+and hosts are included, as are SQL statements in the server's log. Review the report before you send it.
 """
 
 
 @dataclass
 class _Bundle:
-    """``files``: name → text as it was read. ``secrets``: values that may stand nowhere in it."""
+    """Collected data. ``files`` maps names to unscrubbed text; ``secrets`` are the values to remove."""
 
     files: dict[str, str] = field(default_factory=dict, repr=False)
     secrets: set[str] = field(default_factory=set, repr=False)
     missing: list[str] = field(default_factory=list)
 
     async def add(self, name: str, read: Callable[[], Awaitable[str]]) -> None:
-        """What cannot be read is missing, and says why."""
+        """Add a file, or record why it could not be read."""
         try:
             self.files[name] = await read()
         except PgherdError as error:
@@ -86,9 +86,7 @@ async def report(invocation: Invocation, name: str, file: str) -> None:
     _write(path, {part: scrubber.scrub(text) for part, text in bundle.files.items()})
     for reason in bundle.missing:
         output.note(f"not read    {reason}", style="yellow")
-    output.say(
-        f"{path}: {len(bundle.files)} files, without secrets. Look through it before you send it: tar -tzf {path}"
-    )
+    output.say(f"{path}: {len(bundle.files)} files, without secrets. Review it before you send it: tar -tzf {path}")
 
 
 async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> _Bundle:
@@ -117,7 +115,7 @@ async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> 
 
 
 async def _settings(session: Session, bundle: _Bundle) -> Settings | None:
-    """The operator's; None when they cannot be read."""
+    """Add and return the operator's settings. None if they are unreadable."""
     try:
         settings = await of_cluster(session)
     except PgherdError as error:
@@ -129,7 +127,7 @@ async def _settings(session: Session, bundle: _Bundle) -> Settings | None:
 
 
 async def _objects(session: Session, resource: Mapping[str, Any], labels: str, bundle: _Bundle) -> None:
-    """The resource and all that belongs to it. Patroni's own objects and pods are among them."""
+    """Add the resource and its children, including pods and Patroni's objects."""
     name = resource["metadata"]["name"]
     bundle.files["postgresql.yaml"] = _yaml(resource)
     bundle.secrets |= set(_hidden(resource))
@@ -150,7 +148,7 @@ async def _objects(session: Session, resource: Mapping[str, Any], labels: str, b
 
 
 def _values(secret: Mapping[str, Any]) -> Iterator[str]:
-    """What a Secret keeps, but for the names of users."""
+    """The values of a Secret, except user names."""
     for key, value in (secret.get("data") or {}).items():
         if key != "username":
             text = base64.b64decode(value).decode("utf-8", "replace")
@@ -159,7 +157,7 @@ def _values(secret: Mapping[str, Any]) -> Iterator[str]:
 
 
 async def _logs(session: Session, pods: Mapping[str, str], settings: Settings | None, bundle: _Bundle) -> None:
-    """Of these pods, each with the container to read, and of the operator."""
+    """Add the logs of the operator and of ``pods``, which maps pod names to containers."""
     places = [(session.namespace, pod, container) for pod, container in pods.items()]
     if settings is not None and settings.namespace:
         try:
@@ -177,7 +175,7 @@ async def _log(session: Session, pod: Ref[Any], options: LogOptions) -> str:
 
 
 def _hidden(value: Any) -> Iterator[str]:
-    """What stands at places for secrets, as far as it cannot be an ordinary word."""
+    """Values of sensitive fields that are too long to be ordinary words."""
     return (text for text in hidden_texts(value) if len(text) >= SHORTEST_VARIABLE)
 
 
@@ -191,11 +189,11 @@ def _json(value: Any) -> str:
 
 
 def _write(path: Path, files: Mapping[str, str]) -> None:
-    """Readable for its owner only. Raises PgherdError when the file exists or cannot be written."""
+    """Write the archive with mode 0600. Raises PgherdError if the file exists or cannot be created."""
     try:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except OSError as error:
-        raise PgherdError(f"{path}: {error.strerror}. Cure: name another file with --file") from None
+        raise PgherdError(f"{path}: {error.strerror}. To fix: name another file with --file") from None
     folder = path.name.removesuffix(".tar.gz")
     with os.fdopen(descriptor, "wb") as stream, tarfile.open(fileobj=stream, mode="w:gz") as archive:
         for name, text in sorted(files.items()):

@@ -1,7 +1,6 @@
-"""``pgherd restore``: a moment of a cluster as a new cluster beside it, which itself stays as it is.
+"""``pgherd restore --at``: point-in-time recovery into a new cluster. The source is not changed.
 
-The manifest that is made is an ordinary one with ``spec.clone``; ``--dry-run`` prints it, for whoever keeps manifests
-in Git.
+The result is an ordinary manifest with ``spec.clone``. ``--dry-run`` prints it, for use with GitOps.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from pgherd.kube.resources import POSTGRESQLS
 
 @dataclass(frozen=True)
 class Restore:
-    """``at`` as ``read_time`` takes it; ``name`` of the new cluster, else NAME-then."""
+    """Options of ``restore --at``. The new cluster's ``name`` defaults to NAME-then."""
 
     at: str
     name: str = ""
@@ -40,7 +39,7 @@ class Restore:
 
 
 async def startable(session: Session, source: Object) -> tuple[Object, Sequence[str]]:
-    """The source without the parameters with which its PostgreSQL does not start, and their names. Prints these."""
+    """Drop and report parameters that keep PostgreSQL from starting. Returns the manifest and their names."""
     name = source["metadata"]["name"]
     rows = (await look(session, name)).rows
     reason = "" if any(row.healthy for row in rows) else "; ".join(row.trouble for row in rows)
@@ -51,7 +50,7 @@ async def startable(session: Session, source: Object) -> tuple[Object, Sequence[
 
 
 async def restore(invocation: Invocation, name: str, wish: Restore) -> None:
-    """Make the new cluster. Raises PgherdError for a moment that the archive does not have."""
+    """Create the new cluster. Raises PgherdError if the archive does not cover the time."""
     moment = read_time(wish.at)
     async with invocation.session() as session:
         source = await find(session, name)
@@ -64,18 +63,18 @@ async def restore(invocation: Invocation, name: str, wish: Restore) -> None:
             return
         new = manifest["metadata"]["name"]
         if new == name or await session.kube.find(POSTGRESQLS.of(manifest)) is not None:
-            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: choose another name with --as")
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
         confirm(
-            f"Make {session.namespace}/{new} with the data of {name} at {moment:%Y-%m-%d %H:%M:%S%z}?", yes=wish.yes
+            f"Create {session.namespace}/{new} with the data of {name} at {moment:%Y-%m-%d %H:%M:%S%z}?", yes=wish.yes
         )
         await send(session.kube, as_new(manifest))
-        output.note(f"postgresql {session.namespace}/{new} is being made; {name} is not touched")
+        output.note(f"postgresql {session.namespace}/{new} is being created; {name} is not changed")
         if wish.wait:
-            with leaving(f"the restore goes on without this command; pgherd status {new} shows how far it is"):
+            with leaving(f"the restore continues without this command; pgherd status {new} shows the progress"):
                 await tell_until(session, new, partial(is_ready, session, new))
     if wish.wait:
-        output.say(f"{new} has the data of {moment:%Y-%m-%d %H:%M:%S%z} and takes writes")
+        output.say(f"{new} is restored to {moment:%Y-%m-%d %H:%M:%S%z} and accepts writes")
     else:
-        output.say(f"watch it      pgherd status {new}")
-    output.say(f"look into it  pgherd psql {new}")
-    output.say(f"remove it     pgherd delete {new}")
+        output.say(f"watch    pgherd status {new}")
+    output.say(f"connect  pgherd psql {new}")
+    output.say(f"delete   pgherd delete {new}")

@@ -1,10 +1,10 @@
-"""``pgherd restore --from-dump``: a logical backup becomes a new cluster.
+"""``pgherd restore --from-dump``: restores a logical backup into a new cluster.
 
-A Job restores the dump. It is made from the CronJob that wrote the dump, which has the program, the place and the keys
-of the store. So this command needs none of them, and the restore continues if the command is interrupted.
+A Job restores the dump. It is derived from the backup CronJob, which has the image, location and credentials. So this
+command needs none of them, and the restore continues if the command is interrupted.
 
-The Job's success is not enough: an image that does not know how to restore would make another dump, and succeed. So
-the log has to name the dump that was restored.
+A successful Job is not enough: an image that cannot restore would take another dump and succeed. So the log must name
+the restored dump.
 """
 
 from __future__ import annotations
@@ -36,15 +36,14 @@ from pgherd.kube.resources import CRON_JOBS, JOBS, PODS, POSTGRESQLS, STATEFUL_S
 
 PAUSE = 1.0
 LINES, LAST_LINES = 100, 10
-"""Lines of the Job's log that are read each time, and that an error repeats."""
+"""Number of log lines read per poll, and number quoted in an error."""
 RESTORED = re.compile(r" pgherd_instance\.dump_restore: (\d+) is restored(?:: (.*))?")
 PROGRESS = re.compile(r" progress: (.*)")
 
 
 @dataclass(frozen=True)
 class DumpRestore:
-    """``dump``: ``latest``, or the seconds since 1970 that name it; ``name`` of the new cluster, by default
-    NAME-dump."""
+    """Options of ``restore --from-dump``. ``dump`` is ``latest`` or a Unix time. ``name`` defaults to NAME-dump."""
 
     dump: str
     name: str = ""
@@ -53,7 +52,7 @@ class DumpRestore:
 
 
 async def restore(invocation: Invocation, name: str, wish: DumpRestore) -> None:
-    """Make the new cluster and fill it. Raises PgherdError with what the dump's program complains about."""
+    """Create the cluster and restore the dump. Raises PgherdError with the Job's log on failure."""
     async with invocation.session() as session:
         source = await find(session, name)
         jobs = await session.kube.list(CRON_JOBS.whole(), Selection(session.namespace))
@@ -64,24 +63,24 @@ async def restore(invocation: Invocation, name: str, wish: DumpRestore) -> None:
             output.data(manifest, Format.YAML)
             return
         if new == name or await session.kube.find(POSTGRESQLS.at(session.namespace, new)) is not None:
-            raise PgherdError(f"postgresql {session.namespace}/{new} exists. Cure: choose another name with --as")
-        confirm(f"Make {session.namespace}/{new} with the {wish.dump} logical backup of {name}?", yes=wish.yes)
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
+        confirm(f"Create {session.namespace}/{new} with the {wish.dump} logical backup of {name}?", yes=wish.yes)
         await send(session.kube, as_new(manifest))
-        output.say(f"postgresql {session.namespace}/{new} is being made")
-        with leaving(f"{new} stays empty: nothing of the dump is restored. Cure: pgherd delete {new}", BaseException):
+        output.say(f"postgresql {session.namespace}/{new} is being created")
+        with leaving(f"{new} stays empty: the dump was not restored. To fix: pgherd delete {new}", BaseException):
             await tell_until(session, new, partial(is_ready, session, new))
             statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, new))
             restoring = restoring_job(job, new, _password(statefulset), wish.dump)
             await session.kube.create(JOBS, restoring)
         title = f"Job {restoring['metadata']['name']}"
         output.say(f"{title} restores the dump")
-        with leaving(f"{title} goes on without this command"):
+        with leaving(f"{title} continues without this command"):
             await _follow(session, restoring, new)
-    output.say(f"the dump is restored; look into it: pgherd psql {new}")
+    output.say(f"the dump is restored; to connect: pgherd psql {new}")
 
 
 def restoring_job(cron_job: Mapping[str, Any], target: str, password: Mapping[str, Any], dump: str) -> dict[str, Any]:
-    """The Job that a CronJob of logical backups would make, but for the other direction."""
+    """Build a restore Job from the template of the logical backup CronJob."""
     template = json.loads(json.dumps(cron_job["spec"]["jobTemplate"]))
     container = _dumping_container(cron_job["metadata"]["name"], template)
     ours = {"LOGICAL_BACKUP_RESTORE": dump, "LOGICAL_BACKUP_RESTORE_INTO": target}
@@ -98,9 +97,9 @@ def restoring_job(cron_job: Mapping[str, Any], target: str, password: Mapping[st
 
 
 def backup_job(cron_jobs: Sequence[dict[str, Any]], cluster: str) -> dict[str, Any]:
-    """The CronJob that makes logical backups of this cluster. Raises PgherdError if there is none.
+    """Find the cluster's logical backup CronJob. Raises PgherdError if there is none.
 
-    Other CronJobs of the cluster, as the one that proves base backups, have the same variable with its name.
+    ``SCOPE`` alone is not enough: other CronJobs, such as backup verification, set it too.
     """
     for cron_job in cron_jobs:
         if (cron_job["metadata"].get("labels") or {}).get("application") != LOGICAL_BACKUP:
@@ -108,26 +107,28 @@ def backup_job(cron_jobs: Sequence[dict[str, Any]], cluster: str) -> dict[str, A
         for container in cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]:
             if {"name": "SCOPE", "value": cluster} in (container.get("env") or ()):
                 return cron_job
-    raise PgherdError(f"{cluster} has no logical backups. Cure: set spec.enableLogicalBackup to true")
+    raise PgherdError(f"{cluster} has no logical backups. To fix: set spec.enableLogicalBackup to true")
 
 
 def _dumping_container(name: str, job: Mapping[str, Any]) -> dict[str, Any]:
-    """The container that works with dumps: a policy may have added others."""
+    """Find the backup container. An admission policy may have added others."""
     containers: list[dict[str, Any]] = job["spec"]["template"]["spec"]["containers"]
     for container in containers:
         if any(entry["name"] == "SCOPE" for entry in container.get("env") or ()):
             return container
-    raise PgherdError(f"{name} has no container with the variable SCOPE. Cure: restart the operator, which repairs it")
+    raise PgherdError(
+        f"{name} has no container with the variable SCOPE. To fix: restart the operator, which repairs it"
+    )
 
 
 def _password(statefulset: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Where the pods of the new cluster find their superuser's password."""
+    """The Secret reference for the new cluster's superuser password."""
     for container in statefulset["spec"]["template"]["spec"]["containers"]:
         for entry in container.get("env") or ():
             if entry["name"] == "PGPASSWORD_SUPERUSER":
                 source: Mapping[str, Any] = entry["valueFrom"]
                 return source
-    raise PgherdError("the pods of the new cluster name no Secret of their superuser")
+    raise PgherdError("the pods of the new cluster do not refer to a superuser Secret")
 
 
 async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
@@ -137,21 +138,21 @@ async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
     while True:
         with suppress(Unreachable, Overloaded):
             now = _outcome(await session.kube.get(JOBS.at(session.namespace, name)))
-            # After the question whether the Job has ended, so that the log is complete then.
+            # Read the log after the status, so that it is complete if the Job has finished.
             lines, outcome = await _log(session, name, container["name"]), now
             progress = [hit[1] for line in lines if (hit := PROGRESS.search(line))][-1:]
             if progress and progress != [told]:
                 (told,) = progress
                 output.note(f"  {told}")
         if outcome == "Failed":
-            cure = f"Cure: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
+            cure = f"To fix: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
             words = "\n".join(lines[-LAST_LINES:])
             raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {cure}{words}")
         if outcome:
             if not any(RESTORED.search(line) for line in lines):
                 image = container.get("image", "")
                 cure = f"set logical_backup_docker_image to pgherd/postgres, pgherd delete {target}, and restore again"
-                raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. Cure: {cure}")
+                raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. To fix: {cure}")
             return
         await asyncio.sleep(PAUSE)
 

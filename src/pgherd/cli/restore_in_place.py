@@ -1,5 +1,4 @@
-"""``pgherd restore --in-place``: the cluster itself returns to a moment, and keeps its present data until that is
-confirmed."""
+"""``pgherd restore --in-place``: restores the cluster itself, and keeps the previous data until ``--confirm``."""
 
 from __future__ import annotations
 
@@ -21,14 +20,11 @@ from pgherd.client.views.overview import find
 from pgherd.kube.resources import POSTGRESQLS
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
-"""Seconds in which members start again without the parameters that kept them from it."""
+"""Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
 
 
 async def turn_back(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool) -> None:
-    """Look whether it is possible, say what it means, ask, and follow it.
-
-    Raises PgherdError with what is in the way.
-    """
+    """Check the restore, ask for confirmation, and follow it. Raises PgherdError if it is not possible."""
     moment = read_time(at)
     async with invocation.session() as session:
         source = await find(session, name)
@@ -37,15 +33,15 @@ async def turn_back(invocation: Invocation, name: str, at: str, *, yes: bool, dr
         check = requests.wish(session, name, "Restore", {**arguments, "check": "true"})
         await follow(session, await requests.request(session, name, check))
         _, left_out = await startable(session, source)
-        output.note(f"What was written after {here(moment)} will not be in {name}. The primary keeps it beside the new")
+        output.note(f"Writes after {here(moment)} will not be in {name}. The replicas will be reinitialized.")
         output.note(
-            f"data: pgherd restore {name} --back returns to it, --confirm removes it. The replicas copy the primary."
+            f"The primary keeps the current data: pgherd restore {name} --back returns to it, --confirm deletes it."
         )
         if dry_run:
             return
-        question = f"Turn {session.namespace}/{name} on {session.server} back to {here(moment)}?"
+        question = f"Restore {session.namespace}/{name} on {session.server} to {here(moment)}?"
         has_primary = await _has_primary(session, name)
-        meanwhile = f"Clients work until the earlier data are ready. {WHO_WAITS}" if has_primary else ""
+        meanwhile = f"Clients can work until the restored data is ready. {WHO_WAITS}" if has_primary else ""
         confirm(f"{question} {meanwhile}".strip(), yes=yes)
         if left_out:
             patch = {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}}
@@ -56,7 +52,7 @@ async def turn_back(invocation: Invocation, name: str, at: str, *, yes: bool, dr
 
 
 async def _wait_for_primary(session: Session, name: str) -> None:
-    """Without one the restore begins, too, but a primary that starts meanwhile would end it."""
+    """Wait for a primary. A restore works without one, but is aborted if one starts in the middle."""
     output.note("waiting for a member to start without these parameters")
     loop = asyncio.get_running_loop()
     deadline = loop.time() + STARTS_WITHIN

@@ -22,7 +22,7 @@ USUAL = Path.home() / ".kube/config"
 
 @dataclass(frozen=True)
 class RunOptions:
-    """``qps`` and ``burst``: requests per second and at once. ``listen``, ``silence``: as in Options."""
+    """Options of ``run``. See :class:`pgherd.main.Options`."""
 
     debug: bool
     qps: float
@@ -30,7 +30,7 @@ class RunOptions:
     listen: str
     silence: float
     flags: frozenset[str]
-    """The reference's switches that are on (:mod:`pgherd.api.configuration.startup`)."""
+    """Enabled flags of the Zalando operator (:mod:`pgherd.api.configuration.startup`)."""
 
 
 def operate(invocation: Invocation, patience: float, options: RunOptions) -> None:
@@ -38,7 +38,7 @@ def operate(invocation: Invocation, patience: float, options: RunOptions) -> Non
     set_up(debug=options.debug, as_json=log_form(os.environ))
     kubeconfig = str(invocation.chosen) if invocation.chosen else None
     if "outofcluster" in options.flags and not (kubeconfig or os.environ.get("KUBECONFIG") or USUAL.is_file()):
-        raise PgherdError("-outofcluster: no kubeconfig is there. Cure: name one with -kubeconfig, or set KUBECONFIG")
+        raise PgherdError("-outofcluster: no kubeconfig found. Pass -kubeconfig, or set KUBECONFIG")
     environment = dict(os.environ)
     if invocation.namespace:
         environment.setdefault("OPERATOR_NAMESPACE", invocation.namespace)
@@ -58,9 +58,9 @@ def operate(invocation: Invocation, patience: float, options: RunOptions) -> Non
 
 
 async def _await_configuration(invocation: Invocation, environment: dict[str, str], patience: float) -> None:
-    """Return when the configuration can be read; raises what stands in the way after ``patience`` seconds.
+    """Wait until the configuration is readable. Raises the last error after ``patience`` seconds.
 
-    For a start beside a control plane that starts at the same time. In a real cluster a pod is started again instead.
+    This is for a control plane that starts at the same time. On Kubernetes, the pod is restarted instead.
     """
     loop = asyncio.get_running_loop()
     end = loop.time() + patience

@@ -1,7 +1,7 @@
-"""``pgherd set``, ``scale``, ``hibernate`` and ``wake``: single fields of a manifest, after a look at what they bring.
+"""``pgherd set``, ``scale``, ``hibernate`` and ``wake``: preview and change single fields of a manifest.
 
-What is sent names the version of the cluster that the forecast was made for, so that nothing else happens than was
-shown. Who keeps manifests in Git changes them there, too: GitOps puts the field back, and ``pgherd apply`` names it.
+The patch carries the resourceVersion of the forecast, so only the change that was shown is applied. Manifests in Git
+need the same edit: GitOps would revert the field, and ``pgherd apply`` would report a conflict.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pgherd.kube.resources import POSTGRESQLS
 
 @dataclass(frozen=True)
 class ChangeOptions:
-    """``dry_run``: only say what it brings."""
+    """Options shared by these commands."""
 
     yes: bool = False
     dry_run: bool = False
@@ -40,24 +40,24 @@ async def change(invocation: Invocation, name: str, patch: Mapping[str, Any], op
 
 
 async def change_one(session: Session, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> None:
-    """Show the steps, ask where clients notice something or a part is held back, and send it.
+    """Show the steps and send the patch. Asks first if clients are affected or a part is held back.
 
-    Raises PgherdError for what cannot be used.
+    Raises PgherdError for invalid values.
     """
     resource = await find(session, name)
     wanted = merged(resource, patch)
     if wanted == resource:
-        output.say(f"postgresql {session.namespace}/{name} has it so already")
+        output.say(f"postgresql {session.namespace}/{name} already has these values")
         return
     config = await readable(session)
     known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, wanted))
     if faults := [str(fault) for fault in new if fault not in known]:
-        raise PgherdError(f"postgresql {session.namespace}/{name} is left as it is: {'; '.join(faults)}")
+        raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     facts = await show_one(session, name, PlanOptions(), patch)
     parameters = ((patch.get("spec") or {}).get("postgresql") or {}).get("parameters") or {}
     held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
     if faults := [*facts["faults"], *held]:
-        raise PgherdError(f"postgresql {session.namespace}/{name} is left as it is: {'; '.join(faults)}")
+        raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     if options.dry_run:
         return
     if facts["impacts"] or facts["heldBack"]:
@@ -67,14 +67,14 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
 
 
 async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, asleep: bool) -> None:
-    """``asleep``: put the cluster to sleep, else wake it."""
+    """Hibernate the cluster if ``asleep`` is true, otherwise wake it."""
     async with invocation.session() as session:
         resource = await find(session, name)
         if bool(resource["spec"].get("hibernated")) == asleep:
-            output.say(f"postgresql {session.namespace}/{name} {'sleeps' if asleep else 'is awake'} already")
+            output.say(f"postgresql {session.namespace}/{name} is {'already' if asleep else 'not'} hibernated")
             return
         await change_one(session, name, {"spec": {"hibernated": True if asleep else None}}, options)
     if not options.dry_run:
         output.say(
-            f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows it start'}"
+            f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows progress'}"
         )

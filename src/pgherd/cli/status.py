@@ -13,7 +13,7 @@ from pgherd.facts.unknown import Unknown
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
-    """Print it."""
+    """Print the cluster's status."""
     async with invocation.reading() as session:
         seen = await overview(session, name)
     facts = seen.facts

@@ -1,4 +1,4 @@
-"""A command in a container with this terminal: what is typed goes there, what it prints comes here.
+"""Attaches this terminal to a command in a container.
 
 Channels of the exec WebSocket: 0 input, 1 output, 2 errors, 3 the outcome, 4 the terminal's size.
 """
@@ -28,7 +28,7 @@ BLOCK = 65536
 
 
 async def attach(kube: Kube, pod: Ref[Any], container: str, argv: Sequence[str]) -> int:
-    """Run until the command ends; its exit code. Raises Unreachable when the connection breaks before."""
+    """Run the command and return its exit code. Raises Unreachable if the connection breaks first."""
     action = f"exec {argv[0]} in {pod}"
     parameters = [("command", word) for word in argv]
     parameters += [(name, "true") for name in ("stdin", "stdout", "tty")] + [("container", container)]
@@ -81,7 +81,7 @@ async def _tell_size(socket: aiohttp.ClientWebSocketResponse, resized: asyncio.E
 
 
 def _print(data: bytes) -> None:
-    """All of it: a terminal may take less than it is given."""
+    """Write all data, retrying after partial writes."""
     remaining = memoryview(data)
     while remaining:
         try:
@@ -92,11 +92,11 @@ def _print(data: bytes) -> None:
 
 @contextlib.contextmanager
 def _raw_terminal() -> Iterator[None]:
-    """Every key goes to the command, Ctrl-C too; afterwards the terminal is as it was, whatever happened."""
+    """Pass every key, including Ctrl-C, to the command. Always restores the terminal afterwards."""
     descriptor = sys.stdin.fileno()
     former = termios.tcgetattr(descriptor)
     try:
-        # Not with its default, which throws away what was typed ahead.
+        # The default, TCSAFLUSH, would discard typed-ahead input.
         tty.setraw(descriptor, termios.TCSADRAIN)
         yield
     finally:

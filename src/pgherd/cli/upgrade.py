@@ -1,7 +1,7 @@
-"""``pgherd upgrade``: what would be in the way, the upgrade itself, and the way back.
+"""``pgherd upgrade``: checks, major version upgrade and rollback.
 
-The wish is the version in the manifest; the operator makes the operation for it. This program changes the one, follows
-the other, and may be ended at any time.
+The command raises the version in the manifest and follows the operation that the operator creates. It can be
+interrupted at any time.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 
 TAKEN_UP_WITHIN = 60.0
-"""Seconds within which the operator makes an operation of a raised version, unless something holds it back."""
+"""Seconds to wait for the operator to create the upgrade operation."""
 PAUSE = 0.5
 DATABASES = "SELECT to_json(datname) FROM pg_database WHERE datallowconn AND datname <> 'template1' ORDER BY datname"
 WRITTEN = """
@@ -37,7 +37,7 @@ SELECT current_database() || '.' || schemaname || '.' || relname || ': ' || n_tu
 FROM pg_stat_user_tables WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 ORDER BY n_tup_ins + n_tup_upd + n_tup_del DESC
 LIMIT 20
 """
-"""Each server counts what it wrote itself, and begins anew after a crash."""
+"""Each server counts only its own writes, and a crash resets the counters."""
 COUNTED_SINCE = "SELECT to_char(stats_reset AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS') FROM pg_stat_bgwriter"
 
 
@@ -49,19 +49,19 @@ class Target:
     logical: bool = False
 
     def arguments(self, **others: str) -> dict[str, str]:
-        """Of the operation."""
+        """Arguments of the Upgrade operation."""
         return {"to": self.version, **({"strategy": "logical"} if self.logical else {}), **others}
 
 
 async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
-    """One cluster, or with an empty name all of the namespace that run less, one after another.
+    """Upgrade one cluster or, without a name, all older clusters of the namespace in sequence.
 
-    Raises PgherdError with each obstacle and its cure; the clusters after the first failure are left alone.
+    Stops at the first failure and raises PgherdError with each problem and its fix.
     """
     async with invocation.session() as session:
         names = [name] if name else await _below(session, target.version)
         if not names:
-            output.say(f"no cluster in {session.namespace} asks for less than PostgreSQL {target.version}")
+            output.say(f"no cluster in {session.namespace} is older than PostgreSQL {target.version}")
             return
         if not target.only_check:
             for each in names:
@@ -80,7 +80,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
 
 
 async def _foretell(session: Session, name: str, target: Target) -> None:
-    """Print the steps, and how long writes pause. An upgrade does not depend on it."""
+    """Print the steps and the write pause. A failed forecast does not block the upgrade."""
     supposed = Supposition(
         patch={"spec": {"postgresql": {"version": target.version}}},
         operation=requests.as_operation(requests.wish(session, name, "Upgrade", target.arguments()))
@@ -90,7 +90,7 @@ async def _foretell(session: Session, name: str, target: Target) -> None:
     try:
         await show_supposed(session, name, PlanOptions(), supposed)
     except PgherdError as error:
-        output.note(f"the steps of {name} cannot be foretold: {error}", style="yellow")
+        output.note(f"cannot preview the upgrade of {name}: {error}", style="yellow")
 
 
 async def _below(session: Session, version: str) -> list[str]:
@@ -103,7 +103,7 @@ async def _below(session: Session, version: str) -> list[str]:
 async def _upgrade(session: Session, name: str, target: Target) -> None:
     former = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
     if target.logical:
-        # It waits for the manifest, and then the operator makes none itself.
+        # Created first, so that the operator does not create its own. It waits for the new version.
         await requests.request(session, name, requests.wish(session, name, "Upgrade", target.arguments()))
     patch = {"spec": {"postgresql": {"version": target.version}}}
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
@@ -115,9 +115,7 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
                 await follow(session, operation)
                 return
         await asyncio.sleep(PAUSE)
-    raise PgherdError(
-        f"the operator has not taken the upgrade of {name} up; pgherd status {name} says what it waits for"
-    )
+    raise PgherdError(f"the operator has not started the upgrade of {name}; pgherd status {name} shows why")
 
 
 def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
@@ -125,14 +123,14 @@ def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
 
 
 def _former_data(members: Members) -> PreviousData | None:
-    """What the leader keeps of the former version; without a leader, what any member keeps."""
+    """The previous data kept by the leader or, without a leader, by any member."""
     leader = members.leader.name if members.leader else ""
     annotations = (pod.metadata.annotations for pod in members.pods if leader in ("", pod.metadata.name))
     return next(filter(None, map(read_previous_data, annotations)), None)
 
 
 async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool = False) -> None:
-    """Say what would be lost, ask, and return to the former data."""
+    """Show the data loss, ask for confirmation, and roll back."""
     request = OperationRequest("Revert", yes=yes, dry_run=dry_run)
     async with invocation.session() as session:
         members = await look(session, name)
@@ -141,7 +139,7 @@ async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool
             _tell_unknown_loss(name, former)
         elif former is not None and former.follow and not dry_run:
             place = f"{session.namespace}/{name} on {session.server}"
-            question = f"Return {place} to the former version? It has every row, and writes stop for some seconds."
+            question = f"Roll {place} back to the previous version? No rows are lost; writes pause for a few seconds."
             confirm(question, yes=yes)
             await follow(session, await requests.request(session, name, requests.wish(session, name, "Revert", {})))
             return
@@ -151,23 +149,21 @@ async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool
 
 
 def _tell_unknown_loss(name: str, former: PreviousData | None) -> None:
-    """No server runs that has counted what was written."""
+    """Warn about data loss when no primary can report its writes."""
     if former is not None and former.state and not former.follow:
-        output.say(f"The former version has every row until this: {former.state}.")
-    output.say(
-        f"No primary of {name} runs, so it is not known what was written since. All of it is lost on the way back."
-    )
+        output.say(f"The previous version has every row up to this event: {former.state}.")
+    output.say(f"{name} has no running primary, so later writes cannot be listed. The rollback loses all of them.")
 
 
 async def _tell_loss(session: Session, leader: str, superuser: str, former: PreviousData | None) -> None:
-    """What was written since, as far as the primary knows. What it cannot know is said, too."""
+    """Print the writes that a rollback loses, according to the primary's statistics."""
     written = []
     for database in await rows(session, leader, superuser, DATABASES):
         written += await rows(session, leader, superuser, WRITTEN, json.loads(database))
     (since,) = await rows(session, leader, superuser, COUNTED_SINCE)
     if former is not None and former.state:
-        output.say(f"The former version has every row until this: {former.state}.")
-    output.say(f"Written since then, and lost on the way back, as {leader} has counted:")
-    for line in written or ["nothing in the tables of users"]:
+        output.say(f"The previous version has every row up to this event: {former.state}.")
+    output.say(f"The rollback loses these writes, as counted by {leader}:")
+    for line in written or ["none in user tables"]:
         output.say(f"  {line}")
-    output.say(f"It counts since {since} UTC. What was written before, or while another member led, is lost, too.")
+    output.say(f"Counting began at {since} UTC. Uncounted writes, before then or on another primary, are lost too.")

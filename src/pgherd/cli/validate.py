@@ -1,13 +1,13 @@
-"""``pgherd validate``: manifests and configurations checked offline, for people and for CI.
+"""``pgherd validate``: offline validation of manifests and configurations.
 
 ====  ===============================================================
 0     nothing is wrong; there may be warnings and notes
-1     an object has a fault, a part of a cluster would not be created,
+1     an object has an error, a part of a cluster would not be created,
       or there is a warning and ``--strict`` is given
 ====  ===============================================================
 
-Notes name what a manifest asks for and this version does not do yet. They never change the exit code: the manifest is
-right.
+Notes list requested features that this version does not support. They never change the exit code: the manifest is
+valid.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Severity(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing about one object. ``line`` counts from 1."""
+    """One error, warning or note about an object. ``line`` counts from 1."""
 
     file: str
     line: int
@@ -48,7 +48,7 @@ class Finding:
 
     @property
     def facts(self) -> dict[str, Any]:
-        """For programs."""
+        """The finding as plain data for JSON and YAML."""
         fault = self.fault
         return {
             "file": self.file,
@@ -76,7 +76,7 @@ class Report:
 
     @property
     def facts(self) -> dict[str, Any]:
-        """For programs."""
+        """The report as plain data for JSON and YAML."""
         return {
             "valid": not self.count(Severity.ERROR),
             "errors": self.count(Severity.ERROR),
@@ -90,7 +90,7 @@ class Report:
 
 
 def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> int:
-    """Print what was found; the exit code."""
+    """Print the findings and return the exit code."""
     report = examine(paths, config)
     if form in ("json", "yaml"):
         from pgherd.cli import output
@@ -105,7 +105,7 @@ def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> i
 
 
 def examine(paths: Sequence[str], config: str = "") -> Report:
-    """Check all objects of our kinds. Raises PgherdError for files that cannot be read or hold nothing of ours."""
+    """Validate all objects of pgherd's kinds. Raises PgherdError if a file is unreadable or there are none."""
     manifests: list[ObjectInFile] = []
     results: list[Finding] = []
     for file in files_of(paths):
@@ -116,7 +116,7 @@ def examine(paths: Sequence[str], config: str = "") -> Report:
     settings = of_file(config) if config else _among(manifests)
     ours = [obj for obj in manifests if is_ours(obj.content) or not obj.kind or is_configuration(obj.content)]
     if not ours and not results:
-        raise PgherdError(f"{', '.join(paths)}: holds nothing to check. Cure: name a file or folder with manifests")
+        raise PgherdError(f"{', '.join(paths)}: nothing to check. To fix: name a file or directory with manifests")
     for obj in ours:
         result = findings(obj.document, settings.config)
         results += [_finding(obj, Severity.ERROR, fault) for fault in (*result.faults, *result.skipped)]
@@ -126,14 +126,14 @@ def examine(paths: Sequence[str], config: str = "") -> Report:
 
 
 def _among(manifests: Sequence[ObjectInFile]) -> Settings:
-    """The only configuration of these files, if it can be used: the manifests beside it are meant for it."""
+    """Use the configuration in these files if there is exactly one and it is valid, otherwise the defaults."""
     there = [manifest for manifest in manifests if is_configuration(manifest.content)]
     if len(there) != 1:
-        return defaults(f"{len(there)} configurations are there, --config names one" if there else "")
+        return defaults(f"{len(there)} configurations found; choose one with --config" if there else "")
     try:
         return Settings(parse(there[0].content, there[0].source), there[0].source, there[0].content)
     except ManifestError:
-        return defaults(f"{there[0].source} has faults")
+        return defaults(f"{there[0].source} has errors")
 
 
 def _finding(obj: ObjectInFile, severity: Severity, fault: Fault) -> Finding:
@@ -142,14 +142,14 @@ def _finding(obj: ObjectInFile, severity: Severity, fault: Fault) -> Finding:
 
 
 def _line(fault: Fault) -> int:
-    """Line of text that is not YAML, whose fault names ``line 3, column 7``."""
+    """Line number of a YAML syntax error, whose path reads ``line 3, column 7``."""
     word = fault.path.partition(",")[0].removeprefix("line ")
     return int(word) if word.isdigit() else 1
 
 
 def _summary(report: Report) -> str:
     counts = [f"{report.checked} checked"]
-    counts += [f"{report.passed_over} of other kinds passed over"] if report.passed_over else []
+    counts += [f"{report.passed_over} of other kinds skipped"] if report.passed_over else []
     errors, warnings = report.count(Severity.ERROR), report.count(Severity.WARNING)
     counts += [f"{errors} error{'s' * (errors != 1)}", f"{warnings} warning{'s' * (warnings != 1)}"]
     notes = report.count(Severity.NOTE)

@@ -14,7 +14,7 @@ from pgherd.errors import PgherdError
 
 
 async def show(invocation: Invocation, form: Format, *, client: bool) -> None:
-    """Print versions; that the server does not answer is an answer."""
+    """Print the versions. An unreachable server is reported, but is not an error."""
     versions = {"pgherd": __version__, "Python": platform.python_version()}
     with contextlib.suppress(metadata.PackageNotFoundError):
         versions["Patroni (local)"] = metadata.version("patroni")

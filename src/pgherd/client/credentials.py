@@ -1,4 +1,4 @@
-"""The credential Secrets of a cluster by role, read with the rights of whoever asks."""
+"""A cluster's credential Secrets, read with the user's permissions, and connection strings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ async def credentials(session: ReadingSession, members: Members) -> dict[str, Se
 
 
 def connection_strings(host: str, port: int, database: str, role: str) -> Mapping[str, str]:
-    """``URI`` (libpq), ``JDBC`` and ``environment``; the first two encode what an address cannot hold."""
+    """Connection settings as ``URI`` (libpq), ``JDBC`` and ``environment``. They never contain a password."""
     user, path = quote(role, safe=""), quote(database, safe="")
     return {
         "URI": f"postgresql://{user}@{host}:{port}/{path}?sslmode=require",

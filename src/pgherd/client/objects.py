@@ -1,4 +1,4 @@
-"""Plain objects of the API server, read the way that kubectl shows them."""
+"""Helpers that read plain API objects and format values like kubectl."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ Object = Mapping[str, Any]
 
 
 def at_path(obj: Object, path: str) -> Any:
-    """The value at a simple JSON path (``.spec.teamId``); None when it is not there."""
+    """The value at a simple JSON path such as ``.spec.teamId``, or None."""
     value: Any = obj
     for part in path.strip(".").split("."):
         value = value.get(part) if isinstance(value, Mapping) else None
@@ -18,14 +18,14 @@ def at_path(obj: Object, path: str) -> Any:
 
 
 def conditions_of(obj: Object) -> dict[str, Object]:
-    """Conditions by type; none for the bare status word of old versions."""
+    """Conditions by type. Empty for old versions, whose status is a plain string."""
     status = obj.get("status")
     conditions = status.get("conditions") if isinstance(status, Mapping) else None
     return {str(condition.get("type")): condition for condition in conditions or ()}
 
 
 def bad_news(conditions: Mapping[str, Object]) -> list[str]:
-    """Messages of conditions that are not as they should be."""
+    """Messages of the conditions that indicate a problem."""
     good_statuses = {
         "Ready": "True",
         "Degraded": "False",
@@ -43,7 +43,7 @@ def bad_news(conditions: Mapping[str, Object]) -> list[str]:
 
 
 def age(timestamp: str) -> str:
-    """Since then, as kubectl writes it: ``45s``, ``12m``, ``3h12m``, ``5d``."""
+    """Time since the timestamp in kubectl's format: ``45s``, ``12m``, ``3h12m``, ``5d``."""
     try:
         seconds = max(0, int((datetime.now(UTC) - datetime.fromisoformat(timestamp)).total_seconds()))
     except ValueError:

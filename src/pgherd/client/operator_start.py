@@ -1,8 +1,7 @@
-"""How the operator of a cluster was started, as far as its pod tells: what it overrides the configuration with.
+"""Reads configuration overrides from the environment and arguments of the operator's pod.
 
-The pod is the holder of the operator's Lease; an operator with a controller id has a Lease of its own. Where the pod
-cannot be seen (no rights, an operator outside of the cluster), nothing is overridden here, and a remark says so where
-it matters.
+That pod holds the operator's Lease; each controller ID has its own Lease. If the pod is not visible, for lack of
+permission or because the operator runs outside Kubernetes, no overrides are reported.
 """
 
 from __future__ import annotations
@@ -21,7 +20,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Start:
-    """``overrides``: option path → value; may hold a credential. ``remarks``: what is set and cannot be read here."""
+    """Startup settings.
+
+    ``overrides`` maps option paths to values and may contain credentials. ``remarks`` lists overrides whose values
+    cannot be read.
+    """
 
     pod: str = ""
     overrides: Mapping[str, Any] = field(default_factory=dict, repr=False)
@@ -29,7 +32,7 @@ class Start:
 
 
 async def start_of_operator(session: Session, namespace: str, controller_id: str) -> Start:
-    """Of the operator with this id that leads in this namespace; an empty start when nobody can be seen."""
+    """Startup settings of the leading operator with this ID. Empty if its pod is not visible."""
     from pgherd.kube.resources import PODS
 
     holder = await _holder(session, namespace, controller_id)
@@ -43,7 +46,7 @@ async def start_of_operator(session: Session, namespace: str, controller_id: str
 
 
 async def _holder(session: Session, namespace: str, controller_id: str) -> str:
-    """Name of the pod that leads; empty when that cannot be seen."""
+    """Name of the leader's pod, or an empty string if it is not visible."""
     from pgherd.kube.election import lease_name
     from pgherd.kube.lock import KINDS, Lock
 
@@ -58,7 +61,7 @@ async def _holder(session: Session, namespace: str, controller_id: str) -> str:
 
 
 def start_of(pod: Mapping[str, Any]) -> Start:
-    """From the environment and the arguments of its containers."""
+    """Extract the startup settings from a pod's environment and arguments."""
     environment: dict[str, str] = {}
     words: list[str] = []
     hidden: list[str] = []
@@ -77,7 +80,7 @@ def start_of(pod: Mapping[str, Any]) -> Start:
 
 
 def _value(entry: Mapping[str, Any], pod: Mapping[str, Any]) -> str | None:
-    """None where the value stands in a Secret or a ConfigMap."""
+    """The variable's value, or None if it comes from a Secret or ConfigMap."""
     source = entry.get("valueFrom")
     if not isinstance(source, Mapping):
         return str(entry.get("value") or "")

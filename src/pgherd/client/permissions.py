@@ -1,4 +1,4 @@
-"""What somebody may do, as the API server answers for exactly the one who asks."""
+"""Checks the current user's permissions with SelfSubjectAccessReviews."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pgherd.kube.resources import Resource
 
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 NO_REVIEWS = (404, 405, 501)
-"""Answers of a server that does not check rights at all."""
+"""Status codes of a server without authorization."""
 
 
 @dataclass(frozen=True)
@@ -29,9 +29,9 @@ class Right:
 
 
 async def may(kube: Kube, right: Right, namespace: str = "") -> bool:
-    """``namespace`` empty: everywhere. Raises KubernetesError when the question is refused.
+    """True if the action is allowed. An empty ``namespace`` means all namespaces.
 
-    A server that knows no such question allows everything: there the answer is yes.
+    A server without access reviews allows everything. Raises KubernetesError if the review itself is refused.
     """
     attributes = {"verb": right.verb, "group": right.resource.group, "resource": right.resource.plural}
     attributes |= {"subresource": right.subresource} if right.subresource else {}

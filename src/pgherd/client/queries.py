@@ -1,4 +1,4 @@
-"""Questions to the server of a member, through ``psql`` in its pod: who asks needs no address and no password."""
+"""Runs SQL through ``psql`` in a member's pod, so the caller needs neither a route nor a password."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from pgherd.kube.resources import PODS
 
 
 def conninfo(database: str) -> str:
-    """What ``-d`` of PostgreSQL's programs takes for a database, whatever it is called.
+    """Quote any database name for the ``-d`` option of PostgreSQL's programs.
 
-    They read a bare name with ``=`` in it as settings of a connection, so that whoever may create databases could send
-    them to a server of his own.
+    They treat a bare name containing ``=`` as a connection string, so a user who can create databases could redirect
+    them to another server.
     """
     escaped = database.replace("\\", "\\\\").replace("'", "\\'")
     return f"dbname='{escaped}'"
@@ -27,7 +27,7 @@ def application_name() -> str:
 
 
 def ending(superuser: str, name: str) -> list[str]:
-    """The command that ends a session in the server, whose statement runs on after its client was killed."""
+    """The command that terminates a session, whose statement would keep running after its client is killed."""
     query = f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '{name}'"  # noqa: S608
     return ["psql", "-XAtq", "-U", superuser, "-d", "postgres", "-c", query]
 
@@ -35,7 +35,7 @@ def ending(superuser: str, name: str) -> list[str]:
 async def rows(
     session: Session, pod: str, user: str, query: str, database: str = "postgres", timeout: float = 60.0
 ) -> list[str]:
-    """The answer's lines that are not empty; columns are divided by ``|``. Raises PgherdError with psql's words."""
+    """Return the non-empty result lines, with ``|`` between columns. Raises PgherdError with psql's message."""
     name = application_name()
     argv = ["env", f"PGAPPNAME={name}", "psql", "-XAtq", "-U", user, "-d", conninfo(database), "-c", query]
     command = attended(Command(argv, CONTAINER, timeout=timeout), ending(user, name))

@@ -1,4 +1,4 @@
-"""Where an inspection looks: an API server and a namespace on it."""
+"""A connection to an API server, with a default namespace."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ReadingSession:
-    """A server that is only read, and the namespace that counts where none is named."""
+    """A read-only session."""
 
     kube: Reader
     namespace: str
 
     @property
     def server(self) -> str:
-        """The URL of the API server, to be shown."""
+        """The API server's URL, for display."""
         return self.kube.server
 
 
 @dataclass(frozen=True)
 class Session(ReadingSession):
-    """The same with every verb.
+    """A session that can also write.
 
-    ``operator``: reads the operator's configuration, where whoever looks at a cluster may not. ``configuration`` says
-    which one it is, when there may be several.
+    ``operator`` is a second session that reads the operator's configuration if the user may not. ``configuration``
+    selects one of several configurations.
     """
 
     kube: Kube

@@ -1,4 +1,4 @@
-"""The operator's settings for a command: of a file in either form, of the cluster, or the built-in defaults."""
+"""Loads the operator's settings from a file, from Kubernetes, or from the built-in defaults."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 CONFIG_MAP = "ConfigMap"
 LIKE_A_CONFIGURATION = 0.5
-"""The share of a ConfigMap's keys that must be options for it to be taken for a configuration of the operator."""
+"""A ConfigMap counts as an operator configuration if at least this share of its keys are options."""
 
 
 @dataclass(frozen=True)
 class Settings:
-    """``source`` says where they are from; ``given`` is the object as written, None for the built-in defaults.
+    """A configuration and its ``source``. ``obj`` is the object as written, or None for the defaults.
 
-    ``remarks``: what the operator overrides and cannot be read here.
+    ``remarks`` lists overrides whose values cannot be read.
     """
 
     config: OperatorConfiguration
@@ -34,7 +34,7 @@ class Settings:
 
     @property
     def namespace(self) -> str:
-        """Of the object, which is the operator's own; empty when there is none."""
+        """The object's namespace, which is also the operator's. Empty without an object."""
         return str(((self.obj or {}).get("metadata") or {}).get("namespace") or "")
 
     @property
@@ -46,12 +46,12 @@ class Settings:
 
 
 def defaults(reason: str = "") -> Settings:
-    """What counts when nothing is configured."""
+    """The built-in defaults."""
     return Settings(default_configuration(), f"built-in defaults{f' ({reason})' if reason else ''}")
 
 
 def is_configuration(obj: Any) -> bool:
-    """An OperatorConfiguration, or a ConfigMap that reads like the other form of one."""
+    """True for an OperatorConfiguration, or a ConfigMap that looks like an operator configuration."""
     kind = obj.get("kind") if isinstance(obj, Mapping) else None
     if kind != CONFIG_MAP:
         return kind == KIND
@@ -62,7 +62,7 @@ def is_configuration(obj: Any) -> bool:
 
 
 def parse(obj: Mapping[str, Any], source: str) -> OperatorConfiguration:
-    """Read either form. Raises ManifestError with all faults."""
+    """Parse either format. Raises ManifestError with all errors."""
     if obj.get("kind") == CONFIG_MAP:
         data = obj.get("data")
         return parse_configmap(data if isinstance(data, Mapping) else {}, source)
@@ -70,22 +70,22 @@ def parse(obj: Mapping[str, Any], source: str) -> OperatorConfiguration:
 
 
 def of_file(file: str) -> Settings:
-    """The one configuration in a file. Raises PgherdError when there is none, several, or one with faults."""
+    """Load a file. Raises PgherdError unless it contains exactly one valid configuration."""
     configurations = [configuration for configuration in objects(file) if configuration.kind in (KIND, CONFIG_MAP)]
     if len(configurations) > 1:
         configurations = [configuration for configuration in configurations if is_configuration(configuration.content)]
     if len(configurations) != 1:
         problem = (
-            "holds several configurations"
+            "contains several configurations"
             if configurations
-            else "holds neither an OperatorConfiguration nor a ConfigMap"
+            else "contains neither an OperatorConfiguration nor a ConfigMap"
         )
-        raise PgherdError(f"{file}: {problem}. Cure: give a file with exactly one")
+        raise PgherdError(f"{file}: {problem}. To fix: pass a file with exactly one")
     return of_object(configurations[0])
 
 
 def of_object(file: ObjectInFile) -> Settings:
-    """Read it; each fault gets its line."""
+    """Parse a configuration object. Raises PgherdError with the line of each error."""
     try:
         return Settings(parse(file.content, file.source), file.source, file.content)
     except ManifestError as error:
@@ -94,12 +94,12 @@ def of_object(file: ObjectInFile) -> Settings:
 
 
 def of_option(file: str) -> Settings:
-    """Of the file that ``--config`` names, or the built-in defaults when it names none."""
+    """Load the ``--config`` file, or the defaults if none is given."""
     return of_file(file) if file else defaults()
 
 
 async def readable(session: Session) -> OperatorConfiguration:
-    """What a manifest is checked with: the cluster's configuration, or built-in defaults where it cannot be read."""
+    """The live configuration, or the defaults if it cannot be read."""
     try:
         return (await of_cluster(session)).config
     except PgherdError:
@@ -107,11 +107,11 @@ async def readable(session: Session) -> OperatorConfiguration:
 
 
 async def of_cluster(session: Session, place: str = "", controller_id: str = "") -> Settings:
-    """The configuration in a cluster: the one that is named as NAMESPACE/NAME, or the only OperatorConfiguration.
+    """Load the live configuration: the one at ``place`` (NAMESPACE/NAME), or the only OperatorConfiguration.
 
-    Of several, that of the session's namespace counts: each operator has a namespace of its own then.
-    ``configmap/NAMESPACE/NAME`` names a ConfigMap. ``controller_id`` tells which operator's start may override it.
-    Raises PgherdError when there are several and none is named.
+    If there are several, the one in the session's namespace is used, since each operator then has its own namespace.
+    ``configmap/NAMESPACE/NAME`` names a ConfigMap. ``controller_id`` selects the operator whose overrides apply. Raises
+    PgherdError if the choice is ambiguous.
     """
     from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref
 
@@ -139,18 +139,18 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "")
         configurations = own if len(own) == 1 else configurations
     if len(configurations) > 1:
         names = ", ".join(_name(configuration) for configuration in configurations)
-        raise PgherdError(f"there are several OperatorConfigurations: {names}. Cure: name one with --configuration")
+        raise PgherdError(f"there are several OperatorConfigurations: {names}. To fix: name one with --configuration")
     configuration = {"kind": KIND, **configurations[0]}
     source = f"{KIND} {_name(configuration)}"
     return await _as_started(session, Settings(parse(configuration, ""), source, configuration), controller_id)
 
 
 async def _as_started(session: Session, settings: Settings, controller_id: str) -> Settings:
-    """With what the operator that uses them was started with, which wins."""
+    """Apply the overrides from the operator's environment and arguments."""
     from pgherd.client.operator_start import start_of_operator
 
     start = await start_of_operator(session, settings.namespace or session.namespace, controller_id)
-    source = f"{settings.source}, overridden by the start of Pod/{start.pod}" if start.overrides else settings.source
+    source = f"{settings.source}, overridden by Pod/{start.pod}" if start.overrides else settings.source
     config = overridden(settings.config, start.overrides)
     return replace(settings, config=config, source=source, remarks=start.remarks)
 

@@ -1,8 +1,8 @@
-"""The reference's flags as Go takes them, written as everybody else writes them (spec api 3.8).
+"""Translates the Zalando operator's Go-style flags into GNU-style options (spec api 3.8).
 
-``-nodatabaseaccess``, ``--nodatabaseaccess=true`` and ``-kubeqps=5`` are all taken, so that the arguments of the
-reference's Deployment start pgherd as they are. What they mean stands in :mod:`pgherd.api.configuration.startup`, which
-is slow to import for a module that every command passes through.
+``-nodatabaseaccess``, ``--nodatabaseaccess=true`` and ``-kubeqps=5`` are all accepted, so an existing Deployment can
+keep its arguments. :mod:`pgherd.api.configuration.startup` defines their meaning, but is too slow to import for every
+command.
 """
 
 from __future__ import annotations

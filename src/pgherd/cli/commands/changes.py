@@ -14,7 +14,8 @@ def set_fields(
     context: typer.Context,
     name: Name,
     assignments: Annotated[
-        list[str], typer.Argument(metavar="FIELD=VALUE...", help="As volume.size=10Gi; FIELD- removes it.")
+        list[str],
+        typer.Argument(metavar="FIELD=VALUE...", help="For example volume.size=10Gi. FIELD- removes a field."),
     ],
     yes: Yes = False,
     dry_run: DryRun = False,
@@ -28,30 +29,30 @@ def set_fields(
 def scale(
     context: typer.Context,
     name: Name,
-    members: Annotated[int, typer.Argument(min=0, metavar="MEMBERS", help="How many there shall be.")],
+    members: Annotated[int, typer.Argument(min=0, metavar="MEMBERS", help="Desired number of members.")],
     yes: Yes = False,
     dry_run: DryRun = False,
 ) -> None:
-    """Change the number of members; the primary always stays."""
+    """Change the number of members."""
     change(context, name, {"spec": {"numberOfInstances": members}}, yes=yes, dry_run=dry_run)
 
 
 def hibernate(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
-    """Put a cluster to sleep: no pods; volumes, Secrets and archive stay."""
+    """Stop all pods of a cluster. Volumes, Secrets and the archive are kept."""
     from pgherd.cli import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
 
 
 def wake(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
-    """Start a cluster that sleeps, as it was."""
+    """Start a hibernated cluster."""
     from pgherd.cli import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=False))
 
 
 def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:
-    """Show what a merge patch brings, ask, and send it."""
+    """Preview a merge patch, ask for confirmation, and send it."""
     from pgherd.cli import set_fields as set_fields_
 
     run(set_fields_.change(invocation_of(context), name, patch, set_fields_.ChangeOptions(yes, dry_run)))
@@ -59,7 +60,7 @@ def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: boo
 
 def add_to(app: typer.Typer) -> None:
     """Register the commands."""
-    panel = "Changes of a cluster"
+    panel = "Changes"
     app.command("set", rich_help_panel=panel)(set_fields)
     for command in (scale, hibernate, wake):
         app.command(rich_help_panel=panel)(command)

@@ -1,4 +1,4 @@
-"""Commands about one cluster or all of them; they work on any Kubernetes."""
+"""Commands that inspect, apply and connect to clusters."""
 
 from __future__ import annotations
 
@@ -11,25 +11,32 @@ from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
 WOULD_ACT = 2
-"""Exit code of a preview that holds steps, for pipelines."""
-Now = Annotated[bool, typer.Option("--now", help="Let nothing wait for a maintenance window, for one hour.")]
-At = Annotated[str, typer.Option(help="The moment: 14:05, or 2026-12-31T14:05, with +01:00, Z or Europe/Berlin.")]
+"""Exit code of ``plan -f`` if the plan has steps, for pipelines."""
+Now = Annotated[bool, typer.Option("--now", help="Ignore maintenance windows for one hour.")]
+At = Annotated[
+    str,
+    typer.Option(
+        help="Point in time: 14:05 or 2026-12-31T14:05. Local time, unless followed by +01:00, Z or Europe/Berlin."
+    ),
+]
 
 
 def get(
     context: typer.Context,
-    names: Annotated[list[str] | None, typer.Argument(help="Names; all when none is given.")] = None,
+    names: Annotated[list[str] | None, typer.Argument(help="Cluster names. Default: all.")] = None,
     output: Output = Format.TABLE,
-    everywhere: Annotated[bool, typer.Option("--all-namespaces", "-A", help="In all namespaces.")] = False,
+    everywhere: Annotated[
+        bool, typer.Option("--all-namespaces", "-A", help="List clusters in all namespaces.")
+    ] = False,
 ) -> None:
-    """List clusters, with the columns that kubectl shows."""
+    """List clusters."""
     from pgherd.cli import get as get_
 
     run(get_.show(invocation_of(context), names or [], everywhere, output))
 
 
 def status(context: typer.Context, name: Name, output: Output = Format.TABLE) -> None:
-    """Show conditions, members, versions, addresses and what is held back."""
+    """Show a cluster's conditions, members, addresses and recent events."""
     from pgherd.cli import status as status_
 
     run(status_.show(invocation_of(context), name, output))
@@ -37,16 +44,18 @@ def status(context: typer.Context, name: Name, output: Output = Format.TABLE) ->
 
 def apply(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    files: Annotated[list[str], typer.Option("--filename", "-f", help="Manifest; - reads standard input.")],
+    files: Annotated[
+        list[str], typer.Option("--filename", "-f", help="Manifest file or directory; - reads standard input.")
+    ],
     force_conflicts: Annotated[
         bool, typer.Option("--force-conflicts", help="Take over fields that other managers own.")
     ] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Let the API server check; change nothing.")] = False,
-    anyway: Annotated[bool, typer.Option("--anyway", help="Send it in spite of faults that were found.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Validate on the API server and change nothing.")] = False,
+    anyway: Annotated[bool, typer.Option("--anyway", help="Apply even if validation finds errors.")] = False,
     yes: Yes = False,
     now: Now = False,
 ) -> None:
-    """Check manifests, show what they bring, then create or change what they describe."""
+    """Validate, preview and apply manifests."""
     from pgherd.cli import apply as apply_
 
     options = apply_.ApplyOptions(force_conflicts, dry_run, anyway, yes, now)
@@ -57,9 +66,9 @@ def go_on(
     context: typer.Context,
     name: Name,
     yes: Yes = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what it would bring; change nothing.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")] = False,
 ) -> None:
-    """Do now what waits for a maintenance window, or for somebody's word."""
+    """Run pending changes now, without waiting for a maintenance window or for approval."""
     from pgherd.cli import now as now_
 
     run(now_.let_go_on(invocation_of(context), name, yes=yes, dry_run=dry_run))
@@ -69,10 +78,10 @@ def delete(
     context: typer.Context,
     name: Name,
     yes: Yes = False,
-    wait: Annotated[bool, typer.Option(help="Wait until its pods are gone.")] = True,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what would go and what would stay.")] = False,
+    wait: Annotated[bool, typer.Option(help="Wait until the pods are deleted.")] = True,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="List the objects that would be deleted or kept.")] = False,
 ) -> None:
-    """Delete a cluster, after asking."""
+    """Delete a cluster."""
     from pgherd.cli import delete as delete_
 
     run(delete_.delete(invocation_of(context), name, delete_.DeletionOptions(yes, wait, dry_run)))
@@ -81,19 +90,19 @@ def delete(
 def logs(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
-    member: Annotated[str, typer.Argument(help="Number or name of a member; the primary when not given.")] = "",
+    member: Annotated[str, typer.Argument(help="Member number or name. Default: the primary.")] = "",
     as_option: MemberOption = "",
     everything: Annotated[
-        bool, typer.Option("--all", "-a", help="Of all members and poolers, in one order of time.")
+        bool, typer.Option("--all", "-a", help="Merge the logs of all members and poolers by time.")
     ] = False,
-    follow: Annotated[bool, typer.Option("--follow", "-f", help="Go on with new lines.")] = False,
-    tail: Annotated[int | None, typer.Option(help="Only so many lines from the end.")] = None,
-    previous: Annotated[bool, typer.Option(help="Of the container before its last restart.")] = False,
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Stream new lines.")] = False,
+    tail: Annotated[int | None, typer.Option(help="Number of recent lines to show.")] = None,
+    previous: Annotated[bool, typer.Option(help="Show the log from before the container's last restart.")] = False,
     postgres: Annotated[
-        bool, typer.Option("--postgres", help="PostgreSQL's own log, from the member's volume. It need not run.")
+        bool, typer.Option("--postgres", help="Read PostgreSQL's log file. Works even if PostgreSQL is down.")
     ] = False,
 ) -> None:
-    """Print what a member writes, or all of them in one order of time."""
+    """Print the log of one member, or of all members."""
     from pgherd.cli import logs as logs_
     from pgherd.client.views.members import CONTAINER
     from pgherd.kube.client import LogOptions
@@ -101,9 +110,9 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     member = one_member(member, as_option)
     options = LogOptions(container=CONTAINER, follow=follow, tail=tail, previous=previous)
     if everything and (member or previous):
-        raise typer.BadParameter("--all goes with neither --member nor --previous")
+        raise typer.BadParameter("--all cannot be combined with --member or --previous")
     if postgres and (everything or previous or follow):
-        raise typer.BadParameter("--postgres goes with --member and --tail only")
+        raise typer.BadParameter("--postgres can only be combined with --member and --tail")
     if postgres:
         run(logs_.show_postgres(invocation_of(context), name, member, tail))
     elif everything:
@@ -116,15 +125,13 @@ def psql(
     context: typer.Context,
     name: Name,
     command: Annotated[
-        list[str] | None, typer.Option("--command", "-c", help="Run this instead of reading input. Repeatable.")
+        list[str] | None, typer.Option("--command", "-c", help="Run this SQL and exit. Repeatable.")
     ] = None,
-    database: Annotated[str, typer.Option("--dbname", "-d", help="Database; postgres if not given.")] = "",
-    user: Annotated[str, typer.Option("--username", "-U", help="Role; the superuser if not given.")] = "",
-    arguments: Annotated[
-        list[str] | None, typer.Argument(help="The database and all further options of psql, as psql takes them.")
-    ] = None,
+    database: Annotated[str, typer.Option("--dbname", "-d", help="Database. Default: postgres.")] = "",
+    user: Annotated[str, typer.Option("--username", "-U", help="Role. Default: the superuser.")] = "",
+    arguments: Annotated[list[str] | None, typer.Argument(help="Further arguments, passed to psql.")] = None,
 ) -> None:
-    """Open psql in the primary's pod. It takes the options of psql; -f names a file of this machine."""
+    """Run psql in the primary's pod. Accepts psql's options; -f reads a local file."""
     from pgherd.cli import psql as psql_
 
     before = [word for text in command or () for word in ("-c", text)]
@@ -138,13 +145,15 @@ def psql(
 def connect(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
-    port: Annotated[int, typer.Option(help="Open a tunnel at this port of 127.0.0.1.", min=0, max=65535)] = 0,
-    user: Annotated[str, typer.Option("--username", "-U", help="Role; the superuser when not given.")] = "",
+    port: Annotated[
+        int, typer.Option(help="Open a tunnel on this port of 127.0.0.1. With 0, only if needed.", min=0, max=65535)
+    ] = 0,
+    user: Annotated[str, typer.Option("--username", "-U", help="Role. Default: the superuser.")] = "",
     database: Annotated[str, typer.Option("--dbname", "-d", help="Database.")] = "postgres",
-    replica: Annotated[bool, typer.Option("--replica", help="To a member that only reads.")] = False,
+    replica: Annotated[bool, typer.Option("--replica", help="Connect to a replica.")] = False,
     output: Output = Format.TABLE,
 ) -> None:
-    """Say how to reach the database from here; opens a tunnel where there is no direct way."""
+    """Print connection settings, and open a tunnel if the database is not directly reachable."""
     from pgherd.cli import connect as connect_
 
     options = connect_.ConnectOptions(port, user, database, replica, output)
@@ -154,9 +163,9 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
 def report(
     context: typer.Context,
     name: Name,
-    file: Annotated[str, typer.Option("--file", help="Where to write it; NAME-TIME.tar.gz when not given.")] = "",
+    file: Annotated[str, typer.Option("--file", help="Output file. Default: NAME-TIME.tar.gz.")] = "",
 ) -> None:
-    """Write all that helps to understand a cluster into one file, without secrets, to be sent to others."""
+    """Write a support bundle with objects, status and logs. Secrets are removed."""
     from pgherd.cli import report as report_
 
     run(report_.report(invocation_of(context), name, file))
@@ -167,24 +176,26 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     name: Name,
     at: At = "",
     dump: Annotated[
-        str, typer.Option("--from-dump", help="Instead of a moment: latest, or the number that names a logical backup.")
+        str, typer.Option("--from-dump", help="Restore a logical backup: latest, or the backup's number.")
     ] = "",
-    new: Annotated[str, typer.Option("--as", help="Name of the new cluster; NAME-then when not given.")] = "",
+    new: Annotated[
+        str, typer.Option("--as", help="Name of the new cluster. Default: NAME-then, or NAME-dump with --from-dump.")
+    ] = "",
     in_place: Annotated[
         bool,
-        typer.Option("--in-place", help="No new cluster: this one returns to the moment, and keeps its data aside."),
+        typer.Option("--in-place", help="Restore this cluster itself. Its current data is kept until --confirm."),
     ] = False,
-    back: Annotated[bool, typer.Option("--back", help="Return to the data from before --in-place.")] = False,
-    keep: Annotated[bool, typer.Option("--confirm", help="Remove the data from before --in-place.")] = False,
-    wait: Annotated[bool, typer.Option(help="With --at: wait until the new cluster takes writes.")] = True,
+    back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before --in-place.")] = False,
+    keep: Annotated[bool, typer.Option("--confirm", help="Delete the data from before --in-place.")] = False,
+    wait: Annotated[bool, typer.Option(help="With --at: wait until the new cluster accepts writes.")] = True,
     yes: Yes = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what it takes, or print a manifest.")] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Print the new manifest, or check an in-place restore.")
+    ] = False,
 ) -> None:
-    """Make a new cluster with the data that this one had at a moment, or from a logical backup; or turn it back."""
+    """Restore a point in time or a logical backup, into a new cluster by default."""
     if sum(map(bool, (at, dump, back, keep))) != 1 or (in_place and not at):
-        raise typer.BadParameter(
-            "name a moment with --at, or a logical backup with --from-dump; or --back or --confirm"
-        )
+        raise typer.BadParameter("pass exactly one of --at, --from-dump, --back and --confirm; --in-place needs --at")
     if back:
         from pgherd.cli import upgrade
 
@@ -216,32 +227,42 @@ def look(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     at: At = "",
-    length: Annotated[str, typer.Option("--for", help="How long the copy stays from now on: 30m, 2h.")] = "2h",
-    new: Annotated[str, typer.Option("--as", help="Name of the copy; NAME-look when not given.")] = "",
-    wait: Annotated[bool, typer.Option(help="Wait until it can be read.")] = True,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what it takes and print its manifest.")] = False,
-    yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="For scripts; a look harms nothing, so nobody is asked.")
+    length: Annotated[
+        str, typer.Option("--for", help="Delete the clone this long from now, such as 30m or 2h.")
+    ] = "2h",
+    new: Annotated[str, typer.Option("--as", help="Name of the clone. Default: NAME-look.")] = "",
+    wait: Annotated[bool, typer.Option(help="Wait until the clone accepts connections.")] = True,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Print the cost and the manifest; create nothing.")
     ] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Accepted for scripts. This command never prompts.")] = False,
 ) -> None:
-    """Make a copy of a cluster as it was at a moment, to read; it goes by itself. Without --at it stays longer."""
+    """Create a temporary, read-only clone of a cluster at a point in time.
+
+    The clone is deleted when it expires. Without --at, set a new --ttl for the existing clone.
+    """
     from pgherd.cli import clone
 
     if dry_run and not at:
-        raise typer.BadParameter("nothing is foretold of more time. Name a moment with --at, or leave --dry-run out")
+        raise typer.BadParameter("--dry-run needs --at; extending a clone has no preview")
     run(clone.look(invocation_of(context), name, clone.Look(at, length, new, wait, dry_run)))
 
 
 def bring_back(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
-    table: Annotated[str, typer.Option("--table", "-t", help="The table, as in SQL; else the whole database.")] = "",
-    database: Annotated[str, typer.Option("--dbname", "-d", help="Database; of a table postgres by default.")] = "",
-    source: Annotated[str, typer.Option("--from", help="What pgherd look made; NAME-look when not given.")] = "",
+    table: Annotated[
+        str, typer.Option("--table", "-t", help="Table, such as public.orders. Default: the whole database.")
+    ] = "",
+    database: Annotated[str, typer.Option("--dbname", "-d", help="Database. Default with --table: postgres.")] = "",
+    source: Annotated[str, typer.Option("--from", help="Clone to copy from. Default: NAME-look.")] = "",
     yes: Yes = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what would come where; change nothing.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would be copied and change nothing.")] = False,
 ) -> None:
-    """Bring one table or one database back from a look into the past. Nothing that is there is overwritten."""
+    """Copy a table or database from a temporary clone back into the cluster.
+
+    First create the clone: pgherd clone NAME --at TIME. Existing data is never overwritten.
+    """
     from pgherd.cli import recover
 
     if not (table or database):
@@ -254,11 +275,11 @@ def backups(
     context: typer.Context,
     name: Name,
     deleted: Annotated[
-        bool, typer.Option("--deleted", help="Show what deleted clusters of this name left in the archive.")
+        bool, typer.Option("--deleted", help="List the backups of deleted clusters with this name.")
     ] = False,
     output: Output = Format.TABLE,
 ) -> None:
-    """List base backups, and the moments that can be restored."""
+    """List base backups and the time ranges that can be restored."""
     from pgherd.cli import backups as backups_
 
     show = backups_.show_deleted if deleted else backups_.show
@@ -268,7 +289,7 @@ def backups(
 def password(
     context: typer.Context,
     name: Name,
-    user: Annotated[str, typer.Option("--username", "-U", help="Role; the superuser when not given.")] = "",
+    user: Annotated[str, typer.Option("--username", "-U", help="Role. Default: the superuser.")] = "",
 ) -> None:
     """Print the password of a role: PGPASSWORD=$(pgherd password NAME)."""
     from pgherd.cli import password as password_
@@ -279,9 +300,9 @@ def password(
 def login(
     context: typer.Context,
     name: Name,
-    database: Annotated[str, typer.Option("--dbname", "-d", help="Database of the connection string.")] = "postgres",
+    database: Annotated[str, typer.Option("--dbname", "-d", help="Database to connect to.")] = "postgres",
 ) -> None:
-    """Get a login of your own for an hour: psql "$(pgherd login NAME)"."""
+    """Get a personal login for one hour: psql "$(pgherd login NAME)"."""
     from pgherd.cli import login as login_
 
     run(login_.login(invocation_of(context), name, database))
@@ -289,27 +310,27 @@ def login(
 
 def plan(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Annotated[str, typer.Argument(help="Name of the cluster; with --config all.", show_default=False)] = "",
-    reasons: Annotated[bool, typer.Option("--why", help="Say the reason of each step and what differs.")] = False,
+    name: Annotated[
+        str, typer.Argument(help="Name of the cluster. Optional with -f or --config.", show_default=False)
+    ] = "",
+    reasons: Annotated[bool, typer.Option("--why", help="Show each step's reason and changed fields.")] = False,
     output: Output = Format.TABLE,
     configuration: Annotated[
-        str, typer.Option(help="The OperatorConfiguration, as NAMESPACE/NAME; found when there is one.")
+        str, typer.Option(help="OperatorConfiguration in use, as NAMESPACE/NAME. Default: detected.")
     ] = "",
-    config: Annotated[
-        str, typer.Option("--config", help="File with a new configuration: what would each cluster undergo?")
-    ] = "",
+    config: Annotated[str, typer.Option("--config", help="Preview the operator configuration in this file.")] = "",
     against: Annotated[
-        str, typer.Option(help="With --config: file with the present one, instead of the cluster's.")
+        str, typer.Option(help="With --config: compare with this file instead of the live configuration.")
     ] = "",
     files: Annotated[
         list[str] | None,
-        typer.Option("--filename", "-f", help="Edited or new manifests: what would an apply of them bring?"),
+        typer.Option("--filename", "-f", help="Preview applying these manifests."),
     ] = None,
     now: Now = False,
 ) -> None:
-    """Show all steps that the operator would take: now, after an apply, or after a change of its configuration.
+    """Preview the operator's steps for a cluster, a manifest or a new configuration.
 
-    Nothing is changed. With -f the exit code is 2 when something would happen, and 1 when it would be refused.
+    Nothing is changed. With -f, the exit code is 2 if there are steps and 1 if the manifest would be rejected.
     """
     if config:
         from pgherd.cli import plan_config
@@ -323,21 +344,21 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     if files:
         raise typer.Exit(WOULD_ACT if run(plan_.preview(invocation_of(context), name, files, options)) else 0)
     if not name:
-        raise typer.BadParameter("name a cluster, or an edited manifest with -f, or a configuration with --config")
+        raise typer.BadParameter("pass a cluster name, a manifest with -f, or a configuration with --config")
     run(plan_.show(invocation_of(context), name, options))
 
 
 def console(
     context: typer.Context,
-    port: Annotated[int | None, typer.Option(help="On 127.0.0.1; 8081 when not given.", min=1, max=65535)] = None,
-    browser: Annotated[bool, typer.Option(help="Open it.")] = True,
-    read_only: Annotated[bool, typer.Option("--read-only", help="Refuse every change.")] = False,
+    port: Annotated[int | None, typer.Option(help="Port on 127.0.0.1. Default: 8081.", min=1, max=65535)] = None,
+    browser: Annotated[bool, typer.Option(help="Open the console in a browser.")] = True,
+    read_only: Annotated[bool, typer.Option("--read-only", help="Disable all changes.")] = False,
     shared: Annotated[
         bool,
-        typer.Option("--shared", help="For several people, who sign in; the environment says how (docs/console.md)."),
+        typer.Option("--shared", help="Serve several users with sign-in. See docs/console.md for the setup."),
     ] = False,
 ) -> None:
-    """Look at clusters and change them in a browser, with your own rights."""
+    """Open the web console, with your Kubernetes permissions."""
     from pgherd.cli import console as console_
 
     console_.start(invocation_of(context), console_.ConsoleOptions(port, browser, read_only, shared))
@@ -346,10 +367,10 @@ def console(
 def history(
     context: typer.Context,
     name: Name,
-    most: Annotated[int, typer.Option("--limit", help="So many changes, the newest ones; 0 shows all.", min=0)] = 20,
+    most: Annotated[int, typer.Option("--limit", help="Number of recent changes; 0 shows all.", min=0)] = 20,
     output: Output = Format.TABLE,
 ) -> None:
-    """List what was done to a cluster, why, and for how long nobody could write."""
+    """List past changes with their reasons and write pauses."""
     from pgherd.cli import history as history_
 
     run(history_.show(invocation_of(context), name, history_.HistoryOptions(most, output)))
@@ -358,10 +379,10 @@ def history(
 def why(
     context: typer.Context,
     name: Name,
-    at: Annotated[str, typer.Option(help="What went on then: 14:05, or 2026-12-31T14:05.")] = "",
+    at: Annotated[str, typer.Option(help="Explain the change at this time: 14:05 or 2026-12-31T14:05.")] = "",
     output: Output = Format.TABLE,
 ) -> None:
-    """Tell the last changes from their cause to their effect, and what is held back now."""
+    """Explain recent changes, and why pending changes are held back."""
     from pgherd.cli import history as history_
 
     run(history_.explain(invocation_of(context), name, at, output))
@@ -389,7 +410,7 @@ def add_to(app: typer.Typer) -> None:
         report,
         console,
     ):
-        # psql reads what stands after the cluster's name, in its order.
+        # Everything after the cluster name goes to psql, in order.
         settings = {"ignore_unknown_options": True, "allow_interspersed_args": False} if command is psql else None
         app.command(context_settings=settings, **panel)(command)  # type: ignore[arg-type]
     app.command("now", **panel)(go_on)  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""Commands about the cluster of this machine."""
+"""Commands for the local cluster."""
 
 from __future__ import annotations
 
@@ -12,25 +12,25 @@ from pgherd.cli.invocation import default_home
 from pgherd.cli.output import Format
 from pgherd.errors import LocalError
 
-Output = Annotated[Format, typer.Option("--output", "-o", help="How to print.")]
+Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 
-local = typer.Typer(help="The local cluster: its processes and its data.", no_args_is_help=True)
+local = typer.Typer(help="Inspect or reset the local cluster.", no_args_is_help=True)
 
 
 def up(
     manifest: Annotated[
         Path | None,
-        typer.Option(
-            "--filename", "-f", help="First cluster, made when there is none yet; the example when not given."
-        ),
+        typer.Option("--filename", "-f", help="Manifest to apply if no cluster exists yet. Default: the example."),
     ] = None,
     address_range: Annotated[
         str | None,
-        typer.Option(envvar="PGHERD_ADDRESS_RANGE", help="Loopback addresses for pods and services, as 127.64.0.0/16."),
+        typer.Option(
+            envvar="PGHERD_ADDRESS_RANGE", help="Loopback range for pods and Services, such as 127.64.0.0/16."
+        ),
     ] = None,
-    empty: Annotated[bool, typer.Option("--empty", help="Make no first cluster.")] = False,
+    empty: Annotated[bool, typer.Option("--empty", help="Do not create a first cluster.")] = False,
 ) -> None:
-    """Start a local Kubernetes, the operator and a first cluster; resume with the data that is there."""
+    """Start a local Kubernetes, the operator and a first cluster. Existing data is reused."""
     _require_localkube()
     from pgherd.cli.local import up as up_
 
@@ -38,7 +38,7 @@ def up(
 
 
 def down() -> None:
-    """Stop everything that `up` started, pods too. The data stays."""
+    """Stop everything that pgherd up started. The data is kept."""
     _require_localkube()
     from pgherd.cli.local import down as down_
 
@@ -46,15 +46,15 @@ def down() -> None:
 
 
 def status(output: Output = Format.TABLE) -> None:
-    """Show the processes of the local cluster and where its things are."""
+    """Show the processes and paths of the local cluster."""
     _require_localkube()
     from pgherd.cli.local import processes
 
     processes.show(default_home(), output)
 
 
-def reset(yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] = False) -> None:
-    """Stop everything and remove the data, after asking."""
+def reset(yes: Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")] = False) -> None:
+    """Stop the local cluster and delete its data."""
     _require_localkube()
     from pgherd.cli.local import down as down_
 
@@ -62,10 +62,10 @@ def reset(yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] 
 
 
 def _require_localkube() -> None:
-    """The operator's image and the plugin for kubectl come without it."""
+    """Raise LocalError if localkube is missing, as in the operator image and the kubectl plugin."""
     if not find_spec("localkube"):
         raise LocalError(
-            "this program comes without a local cluster. Cure: pip install 'pgherd[local]', or a clone and make up"
+            "this program comes without a local cluster. To fix: pip install 'pgherd[local]', or run make up"
         )
 
 

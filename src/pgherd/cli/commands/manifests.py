@@ -1,4 +1,4 @@
-"""Commands that need files only: what would be made of them, what is wrong with them, what they may say."""
+"""Commands that render, validate and explain manifests and configurations."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
 Files = Annotated[
-    list[str], typer.Option("--filename", "-f", help="Manifest or folder of manifests; - reads standard input.")
+    list[str], typer.Option("--filename", "-f", help="Manifest file or directory; - reads standard input.")
 ]
 Config = Annotated[
     str, typer.Option("--config", help="File with the operator's configuration, an OperatorConfiguration or ConfigMap.")
 ]
-Output = Annotated[Format, typer.Option("--output", "-o", help="How to print.")]
+Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 Named = Annotated[
-    str, typer.Option("--configuration", help="In the cluster: NAMESPACE/NAME, or configmap/NAMESPACE/NAME.")
+    str, typer.Option("--configuration", help="Live configuration: NAMESPACE/NAME or configmap/NAMESPACE/NAME.")
 ]
 
-config = typer.Typer(help="The operator's configuration: what counts, and its two forms.", no_args_is_help=True)
+config = typer.Typer(help="Show or convert the operator's configuration.", no_args_is_help=True)
 
 
 def render(files: Files, config: Config = "", output: Output = Format.YAML) -> None:
-    """Print all objects that a manifest becomes, without a cluster."""
+    """Print the Kubernetes objects generated from a manifest. Works offline."""
     from pgherd.cli import render as render_
 
     render_.render(files, config, str(output))
@@ -34,20 +34,20 @@ def validate(
     files: Files,
     config: Config = "",
     output: Output = Format.TABLE,
-    strict: Annotated[bool, typer.Option("--strict", help="Warnings count as errors.")] = False,
+    strict: Annotated[bool, typer.Option("--strict", help="Treat warnings as errors.")] = False,
 ) -> None:
-    """Check manifests and configurations, without a cluster; 1 when something is wrong."""
+    """Validate manifests and configurations offline. Exits with 1 on errors."""
     from pgherd.cli import validate as validate_
 
     raise typer.Exit(validate_.validate(files, config, str(output), strict=strict))
 
 
 def explain(
-    path: Annotated[str, typer.Argument(help="As postgresql.spec.patroni.ttl, or the name of an option.")],
+    path: Annotated[str, typer.Argument(help="A field, such as postgresql.spec.patroni.ttl, or an option.")],
     config: Config = "",
     output: Output = Format.TABLE,
 ) -> None:
-    """Explain a field or an option: type, default, what a change costs."""
+    """Show the type, default and change impact of a field or option."""
     from pgherd.cli import explain as explain_
 
     explain_.show(path, config, output)
@@ -62,10 +62,10 @@ def schema(kind: Annotated[str, typer.Argument(help="postgresql, OperatorConfigu
 
 def helm_values(
     file: Annotated[
-        str, typer.Option("--filename", "-f", help="Values of the reference's chart; - reads standard input.")
+        str, typer.Option("--filename", "-f", help="Values file of the Zalando chart; - reads standard input.")
     ],
 ) -> None:
-    """Turn values of the Zalando operator's Helm chart into values of ours; what is lost is named."""
+    """Convert the Zalando operator's Helm values to pgherd's, and list unsupported ones."""
     from pgherd.zalando.chart import conversion as helm_values_
 
     helm_values_.show(file)
@@ -76,10 +76,12 @@ def show(
     context: typer.Context,
     file: Config = "",
     name: Named = "",
-    only_decided: Annotated[bool, typer.Option("--given", help="Only what somebody decided.")] = False,
+    only_decided: Annotated[
+        bool, typer.Option("--given", help="Hide options that were left at their default.")
+    ] = False,
     output: Output = Format.TABLE,
 ) -> None:
-    """Show the effective value of each option and where it comes from; of the cluster when no file is given."""
+    """Show each option's effective value and origin. Reads the live configuration by default."""
     from pgherd.cli import config as config_
 
     config_.show(run(config_.of_invocation(context.obj, file, name)), output, only_decided=only_decided)
@@ -90,11 +92,11 @@ def convert(
     context: typer.Context,
     file: Config = "",
     named: Named = "",
-    to: Annotated[str, typer.Option(help="crd or configmap; the other form when not given.")] = "",
-    name: Annotated[str, typer.Option(help="Name of the new object; that of the old one when not given.")] = "",
-    anyway: Annotated[bool, typer.Option("--anyway", help="Print it although something is lost.")] = False,
+    to: Annotated[str, typer.Option(help="crd or configmap. Default: the other format.")] = "",
+    name: Annotated[str, typer.Option(help="Name of the new object. Default: the same name.")] = "",
+    anyway: Annotated[bool, typer.Option("--anyway", help="Print the result even if settings are lost.")] = False,
 ) -> None:
-    """Print the configuration in its other form, with the same meaning; what is lost is named."""
+    """Convert between ConfigMap and OperatorConfiguration, and list settings that are lost."""
     from pgherd.cli import config as config_
 
     if to not in ("", "crd", "configmap"):

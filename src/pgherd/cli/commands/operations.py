@@ -10,12 +10,12 @@ import typer
 from pgherd.cli.arguments import DryRun, MemberOption, Name, Yes, invocation_of, one_member
 from pgherd.cli.invocation import run
 
-Member = Annotated[str, typer.Argument(help="Number or name of a member; all when not given.")]
-Wait = Annotated[bool, typer.Option(help="Wait until it is over.")]
+Member = Annotated[str, typer.Argument(help="Member number or name. Default: all.")]
+Wait = Annotated[bool, typer.Option(help="Wait until the operation finishes.")]
 
 
 class Strategy(StrEnum):
-    """How PostgreSQL gets to another major version."""
+    """Method of a major version upgrade."""
 
     IN_PLACE = "in-place"
     LOGICAL = "logical"
@@ -24,18 +24,18 @@ class Strategy(StrEnum):
 def switchover(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
-    to: Annotated[str, typer.Option(help="Number or name of the member that shall lead.")] = "",
-    to_cluster: Annotated[str, typer.Option(help="A standby cluster that shall take the writes instead.")] = "",
+    to: Annotated[str, typer.Option(help="Number or name of the member to promote.")] = "",
+    to_cluster: Annotated[str, typer.Option(help="Promote this standby cluster instead of a member.")] = "",
     yes: Yes = False,
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Hand the leadership to a replica that has every row, or the writes to a standby cluster."""
+    """Switch over to a replica or a standby cluster without losing data."""
     if to_cluster:
         from pgherd.cli import promote
 
         if dry_run:
-            raise typer.BadParameter("nothing foretells what --to-cluster brings. Without --dry-run it asks first")
+            raise typer.BadParameter("--to-cluster has no preview. Without --dry-run, it asks for confirmation")
         run(promote.exchange(invocation_of(context), name, to_cluster, yes=yes))
         return
     _operate(context, name, "Switchover", to=to, yes=yes, wait=wait, dry_run=dry_run)
@@ -44,12 +44,12 @@ def switchover(  # noqa: PLR0913 - the parameters of a command are its options
 def failover(
     context: typer.Context,
     name: Name,
-    to: Annotated[str, typer.Option(help="Number or name of the member that shall lead.", show_default=False)],
+    to: Annotated[str, typer.Option(help="Number or name of the member to promote.", show_default=False)],
     yes: Yes = False,
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Give a cluster that nobody leads to one member; says what would be lost."""
+    """Promote a member of a cluster that has no primary. Shows the possible data loss first."""
     _operate(context, name, "Failover", to=to, yes=yes, wait=wait, dry_run=dry_run)
 
 
@@ -62,7 +62,7 @@ def restart(  # noqa: PLR0913 - the parameters of a command are its options
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Restart PostgreSQL in one member or all, replicas first."""
+    """Restart PostgreSQL on one or all members, replicas first."""
     _operate(context, name, "Restart", member=one_member(member, as_option), yes=yes, wait=wait, dry_run=dry_run)
 
 
@@ -75,7 +75,7 @@ def reload(  # noqa: PLR0913 - the parameters of a command are its options
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Have one member or all read their configuration again."""
+    """Reload the configuration on one or all members."""
     _operate(context, name, "Reload", member=one_member(member, as_option), yes=yes, wait=wait, dry_run=dry_run)
 
 
@@ -88,47 +88,47 @@ def rebuild(  # noqa: PLR0913 - the parameters of a command are its options
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Copy the data of a replica anew from the primary."""
+    """Reinitialize a replica from the primary."""
     if not (wanted := one_member(member, as_option)):
-        raise typer.BadParameter("name the replica that is copied anew, by its number or name", param_hint="MEMBER")
+        raise typer.BadParameter("pass the number or name of the replica to reinitialize", param_hint="MEMBER")
     _operate(context, name, "Rebuild", member=wanted, yes=yes, wait=wait, dry_run=dry_run)
 
 
 def pause(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
-    """Switch Patroni's automatic failover off."""
+    """Disable Patroni's automatic failover."""
     _operate(context, name, "Pause", yes=yes, wait=wait, dry_run=dry_run)
 
 
 def resume(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
-    """Switch Patroni's automatic failover on again."""
+    """Enable Patroni's automatic failover again."""
     _operate(context, name, "Resume", yes=yes, wait=wait, dry_run=dry_run)
 
 
 def upgrade(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Annotated[str, typer.Argument(help="Name of the cluster; none with --all.", show_default=False)] = "",
-    to: Annotated[str, typer.Option(help="The major version.")] = "",
-    check: Annotated[bool, typer.Option("--check", help="Only say what would be in the way, and its cure.")] = False,
+    name: Annotated[str, typer.Argument(help="Name of the cluster. Omit it with --all.", show_default=False)] = "",
+    to: Annotated[str, typer.Option(help="Target major version, such as 18.")] = "",
+    check: Annotated[bool, typer.Option("--check", help="Only run the checks and report problems.")] = False,
     everything: Annotated[
-        bool, typer.Option("--all", help="One cluster after another; the first failure ends it.")
+        bool, typer.Option("--all", help="Upgrade the namespace's clusters one by one. Stops at the first failure.")
     ] = False,
     strategy: Annotated[
         Strategy,
-        typer.Option(help="logical: the new version follows beside the old one, and takes over within some seconds."),
+        typer.Option(help="in-place uses pg_upgrade. logical replicates to the new version, then switches in seconds."),
     ] = Strategy.IN_PLACE,
-    back: Annotated[bool, typer.Option("--back", help="Return to the data from before the last upgrade.")] = False,
-    confirm: Annotated[bool, typer.Option("--confirm", help="Remove the data from before the last upgrade.")] = False,
+    back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before the last upgrade.")] = False,
+    confirm: Annotated[bool, typer.Option("--confirm", help="Delete the data from before the last upgrade.")] = False,
     yes: Yes = False,
 ) -> None:
-    """Upgrade PostgreSQL to a new major version, or return from it."""
+    """Upgrade to a new major version of PostgreSQL, or roll an upgrade back."""
     from pgherd.cli import upgrade as upgrade_
 
     if sum((bool(to), back, confirm)) != 1 or bool(name) == everything:
         raise typer.BadParameter("name a cluster or --all, and one of --to, --back and --confirm")
     if (everything or check) and not to:
-        raise typer.BadParameter("--all and --check go with --to")
+        raise typer.BadParameter("--all and --check need --to")
     if to and not to.isdecimal():
-        raise typer.BadParameter("a major version is a number, as 18", param_hint="--to")
+        raise typer.BadParameter("a major version is a number, such as 18", param_hint="--to")
     invocation = invocation_of(context)
     if to:
         run(
@@ -145,22 +145,22 @@ def upgrade(  # noqa: PLR0913 - the parameters of a command are its options
 def rotate(
     context: typer.Context,
     name: Name,
-    role: Annotated[str, typer.Argument(help="Role; all that rotate by themselves when not given.")] = "",
+    role: Annotated[str, typer.Argument(help="Role. Default: all roles with password rotation.")] = "",
     yes: Yes = False,
     wait: Wait = True,
     dry_run: DryRun = False,
 ) -> None:
-    """Give a role, or all that rotate, a new password now; the database learns it before the Secret names it."""
+    """Rotate passwords now. The database is updated before the Secret."""
     _operate(context, name, "Rotate", role=role, yes=yes, wait=wait, dry_run=dry_run)
 
 
 def backup(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
-    """Make a full base backup now."""
+    """Take a full base backup now."""
     _operate(context, name, "Backup", yes=yes, wait=wait, dry_run=dry_run)
 
 
 def move(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
-    """Give all members new volumes, of the storage class and size in the manifest: also a smaller one."""
+    """Move all members to new volumes with the manifest's storage class and size. Can shrink volumes."""
     from pgherd.cli import move as move_
     from pgherd.cli import operations
 
@@ -176,6 +176,6 @@ def _operate(context: typer.Context, name: str, action: str, **wish: Any) -> Non
 
 def add_to(app: typer.Typer) -> None:
     """Register the commands, in the order of ``--help``."""
-    panel = {"rich_help_panel": "Operations on a cluster"}
+    panel = {"rich_help_panel": "Operations"}
     for operation in (switchover, failover, restart, reload, rebuild, pause, resume, upgrade, rotate, backup, move):
         app.command(**panel)(operation)  # type: ignore[arg-type]

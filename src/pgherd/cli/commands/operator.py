@@ -1,4 +1,4 @@
-"""Commands about the operator and about what it needs."""
+"""Commands that run the operator and check its requirements."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import typer
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
-Output = Annotated[Format, typer.Option("--output", "-o", help="How to print.")]
+Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 
 
 def operate(  # noqa: PLR0913 - the parameters of a command are its options
@@ -17,16 +17,16 @@ def operate(  # noqa: PLR0913 - the parameters of a command are its options
     patience: Annotated[
         float, typer.Option(help="Seconds to wait for the API server and the configuration object to appear.")
     ] = 0.0,
-    debug: Annotated[bool, typer.Option(help="Log more.")] = False,
+    debug: Annotated[bool, typer.Option(help="Enable debug logging.")] = False,
     qps: Annotated[float, typer.Option("--kubeqps", min=1, help="Requests per second to the API server.")] = 50.0,
-    burst: Annotated[int, typer.Option("--kubeburst", min=1, help="Requests that may come at once.")] = 100,
+    burst: Annotated[int, typer.Option("--kubeburst", min=1, help="Maximum burst of requests.")] = 100,
     listen: Annotated[
         str,
         typer.Option(
             envvar="PGHERD_LISTEN",
             metavar="ADDRESS:PORT",
-            help="Where probes and metrics are served; :PORT is all addresses, port 0 a free one, off nowhere. "
-            "By default the option api_port in a pod, else a free port on loopback.",
+            help="Address for probes and metrics. :PORT listens on all addresses, port 0 picks a free port, and"
+            " off disables it. Default: api_port in a pod, otherwise a free loopback port.",
         ),
     ] = "",
     silence: Annotated[
@@ -34,10 +34,10 @@ def operate(  # noqa: PLR0913 - the parameters of a command are its options
         typer.Option(
             envvar="PGHERD_SILENCE",
             min=0,
-            help="Seconds without a sign of life from the API server after which /healthz fails.",
+            help="Fail /healthz after this many seconds without contact to the API server.",
         ),
     ] = 300.0,
-    outofcluster: Annotated[bool, typer.Option("--outofcluster", help="Never use the account of a pod.")] = False,
+    outofcluster: Annotated[bool, typer.Option("--outofcluster", help="Never use the pod's service account.")] = False,
     nodatabaseaccess: Annotated[
         bool, typer.Option("--nodatabaseaccess", help="Force enable_database_access to false.")
     ] = False,
@@ -55,10 +55,12 @@ def operate(  # noqa: PLR0913 - the parameters of a command are its options
 def doctor(
     context: typer.Context,
     output: Output = Format.TABLE,
-    machine: Annotated[bool, typer.Option("--machine/--no-machine", help="What pgherd up needs here.")] = True,
-    cluster: Annotated[bool, typer.Option("--cluster/--no-cluster", help="What the operator needs there.")] = True,
+    machine: Annotated[
+        bool, typer.Option("--machine/--no-machine", help="Check the requirements of pgherd up.")
+    ] = True,
+    cluster: Annotated[bool, typer.Option("--cluster/--no-cluster", help="Check the operator's requirements.")] = True,
 ) -> None:
-    """Say what this machine or the Kubernetes cluster lacks."""
+    """Check this machine and the Kubernetes cluster for missing requirements."""
     from pgherd.cli import doctor as doctor_
 
     run(doctor_.show(context.obj, output, machine=machine, cluster=cluster))
@@ -78,7 +80,7 @@ def crd() -> None:
 def version(
     context: typer.Context,
     output: Output = Format.TABLE,
-    client: Annotated[bool, typer.Option("--client", help="Do not ask the API server.")] = False,
+    client: Annotated[bool, typer.Option("--client", help="Do not contact the API server.")] = False,
 ) -> None:
     """Print the versions of pgherd and of the API server."""
     from pgherd.cli import version as version_

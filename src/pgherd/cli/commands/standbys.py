@@ -1,4 +1,4 @@
-"""Commands about which of two clusters takes writes."""
+"""Commands for standby clusters."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from pgherd.cli.invocation import run
 def promote(
     context: typer.Context,
     name: Name,
-    force: Annotated[bool, typer.Option("--force", help="Do not ask its source whether it takes writes.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Promote even if the source may still accept writes.")] = False,
     yes: Yes = False,
 ) -> None:
-    """Let a standby cluster take writes, once its source takes none any more."""
+    """Promote a standby cluster once its source no longer accepts writes."""
     from pgherd.cli import promote as promote_
 
     run(promote_.promote(invocation_of(context), name, force=force, yes=yes))
@@ -25,11 +25,11 @@ def promote(
 def demote(
     context: typer.Context,
     name: Name,
-    source: Annotated[str, typer.Option("--follow", help="The cluster or host that it follows.", show_default=False)],
-    force: Annotated[bool, typer.Option("--force", help="Give up what the other lacks.")] = False,
+    source: Annotated[str, typer.Option("--follow", help="Cluster or host to replicate from.", show_default=False)],
+    force: Annotated[bool, typer.Option("--force", help="Discard data that the new source does not have.")] = False,
     yes: Yes = False,
 ) -> None:
-    """Make a cluster a standby of another one that has all its rows."""
+    """Turn a cluster into a standby of another cluster that has all its data."""
     from pgherd.cli import promote as promote_
 
     run(promote_.demote(invocation_of(context), name, source, force=force, yes=yes))
@@ -38,4 +38,4 @@ def demote(
 def add_to(app: typer.Typer) -> None:
     """Register the commands, in the order of ``--help``."""
     for command in (promote, demote):
-        app.command(rich_help_panel="Operations on a cluster")(command)
+        app.command(rich_help_panel="Operations")(command)

@@ -1,1 +1,1 @@
-"""The cluster of this machine: ``up``, ``down``, ``local``. The only part of pgherd that knows localkube."""
+"""The local cluster: ``up``, ``down`` and ``local``. No other part of pgherd imports localkube."""

@@ -17,7 +17,7 @@ from pgherd.errors import LocalError
 
 
 def down(folder: Path) -> None:
-    """Stop everything: operator, localkube, pods. Whatever an earlier kill left behind is ended, too."""
+    """Stop the operator, localkube and the pods, including processes orphaned by an earlier kill."""
     home = Home(folder)
     if home.settings is None:
         note(f"nothing to stop: there is no local cluster in {folder}")
@@ -36,12 +36,12 @@ def _stop(home: Home) -> None:
 
 
 def reset(folder: Path, *, yes: bool) -> None:
-    """Stop, then remove what ``up`` made, but for the downloaded programs."""
+    """Stop the cluster and delete everything that ``up`` created, except downloaded programs."""
     home = Home(folder)
-    if not home.settings_file.exists():  # what it says may be unreadable, and this is the cure
+    if not home.settings_file.exists():  # not parsed: a reset must also work if the file is corrupt
         note(f"nothing to remove: there is no local cluster in {folder}")
         return
-    confirm(f"Remove the local cluster in {folder} with all its databases? There is no way back.", yes=yes)
+    confirm(f"Remove the local cluster in {folder} with all its databases? This cannot be undone.", yes=yes)
     _stop(home)
     for entry in home.made:
         try:

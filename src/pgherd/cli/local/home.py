@@ -1,10 +1,10 @@
-"""The folder of a local cluster and what is where in it.
+"""Directory layout of a local cluster.
 
 ::
 
-    kubeconfig       for kubectl and everybody else; mode 0600
-    settings.json    what this cluster was made with: addresses and port
-    programs.yaml    which images localkube runs, and as what
+    kubeconfig       for kubectl and other clients; mode 0600
+    settings.json    the cluster's address range and port
+    programs.yaml    the local program for each image
     run/             supervisor, pids, logs of localkube, operator and console, and the console's link
     localkube/       objects, pods, claims, archives, logical backups: the data
     cache/           downloaded programs ($PGHERD_CACHE puts them elsewhere)
@@ -49,7 +49,7 @@ IMAGES = {
 }
 PORT = 6443
 ARCHIVE = "on-this-machine"
-"""The bucket that pods find in a folder instead of a store (``pgherd_instance.config.wal_environment``)."""
+"""Bucket name that pods map to a directory (``pgherd_instance.config.wal_environment``)."""
 
 
 @dataclass(frozen=True)
@@ -69,13 +69,13 @@ class LocalSettings:
 
 
 def default_range() -> str:
-    """A range per user, so that two users of a machine do not meet."""
+    """A range derived from the user ID, so that users of one machine do not collide."""
     return f"127.{64 + os.getuid() % 128}.0.0/16"
 
 
 @dataclass(frozen=True)
 class Home:
-    """Paths. Nothing is made by naming them."""
+    """Paths of a local cluster. Accessing a path does not create it."""
 
     folder: Path
 
@@ -98,14 +98,14 @@ class Home:
 
     @property
     def settings_file(self) -> Path:
-        """There is a cluster as long as it is there."""
+        """The file whose existence marks a local cluster."""
         return self.folder / "settings.json"
 
     @property
     def made(self) -> tuple[Path, ...]:
-        """All that ``up`` makes here but the cache, in the order in which it goes.
+        """Everything that ``up`` creates except the cache, in deletion order.
 
-        The folder may be one that somebody uses for other things, too.
+        The directory may also contain the user's own files.
         """
         return (self.folder / "run", self.data, self.kubeconfig, self.programs, self.settings_file)
 
@@ -124,12 +124,12 @@ class Home:
         except FileNotFoundError:
             return None
         except (ValueError, TypeError) as error:
-            raise LocalError(f"{self.settings_file}: cannot be read ({error}). Cure: pgherd local reset") from None
+            raise LocalError(f"{self.settings_file}: cannot be read ({error}). To fix: pgherd local reset") from None
 
     def choose(self, address_range: str | None) -> LocalSettings:
-        """The settings of this home; of a new one with the range that is asked for.
+        """The stored settings, or new ones with the requested range.
 
-        Raises LocalError for a range that is none, or is not the one of the data that is there.
+        Raises LocalError if the range is invalid or differs from the stored one.
         """
         settings = self.settings
         network = _network(address_range) if address_range else None
@@ -137,14 +137,13 @@ class Home:
             return LocalSettings(network or default_range())
         if network and network != settings.address_range:
             raise LocalError(
-                f"the cluster in {self.folder} has the addresses {settings.address_range}, "
-                f"services keep theirs for good. "
-                f"Cure: leave --address-range out, or remove the data first: pgherd local reset"
+                f"the cluster in {self.folder} has the addresses {settings.address_range}, which cannot be changed. To"
+                " fix: omit --address-range, or delete the data first: pgherd local reset"
             )
         return settings
 
     def prepare(self, settings: LocalSettings) -> None:
-        """Make the folder and write what localkube reads. Raises OSError."""
+        """Create the directory and write localkube's configuration. Raises OSError."""
         self.folder.mkdir(parents=True, exist_ok=True)
         self.cache.mkdir(parents=True, exist_ok=True)
         replace(self.settings_file, json.dumps(asdict(settings)) + "\n")
@@ -152,12 +151,12 @@ class Home:
 
 
 def image(name: str = IMAGE) -> str:
-    """One of our images, of this version."""
+    """The image name, tagged with this version."""
     return f"{name}:{__version__}"
 
 
 def replace(path: Path, text: str) -> None:
-    """Write at one stroke: a reader sees the old text or the new one, also after a kill."""
+    """Replace a file atomically, even if the process is killed."""
     draft = path.with_suffix(".new")
     draft.write_text(text)
     draft.replace(path)
@@ -167,7 +166,7 @@ def _network(text: str) -> str:
     try:
         network = ipaddress.IPv4Network(text)
     except ValueError as error:
-        raise LocalError(f"--address-range {text}: {error}. Cure: write for example 127.99.0.0/16") from None
+        raise LocalError(f"--address-range {text}: {error}. To fix: write for example 127.99.0.0/16") from None
     if not network.is_loopback or network.num_addresses < 64:
-        raise LocalError(f"--address-range {text}: must be 64 addresses or more of 127.0.0.0/8, as 127.99.0.0/16")
+        raise LocalError(f"--address-range {text}: must be 64 addresses or more of 127.0.0.0/8, such as 127.99.0.0/16")
     return str(network)

@@ -24,12 +24,12 @@ CLUSTER_ROLES: Resource[dict[str, Any]] = Resource(
 )
 SERVED_WITHIN = 60.0
 PROOFS = "*/10 * * * *"
-"""When to look for a backup that is not proved yet. A look costs a third of a second."""
+"""Schedule of the check for unverified backups. One check takes a third of a second."""
 ALL = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"]
 
 
 async def install(home: Home, settings: LocalSettings, manifest: Path | None, steps: Steps) -> None:
-    """Make what is missing. ``manifest`` None: no first cluster."""
+    """Create the missing objects. Without ``manifest``, no first cluster is created."""
     with steps.step("Definitions and configuration"):
         await _served(home, settings)
         async with local_session(home) as session:
@@ -71,7 +71,7 @@ def _answers(server: str) -> bool:
 
 
 def _objects() -> list[tuple[Resource[Any], Mapping[str, Any]]]:
-    """In the order of creation."""
+    """The operator's objects, in creation order."""
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
     return [
         (NAMESPACES, namespace),
@@ -81,7 +81,7 @@ def _objects() -> list[tuple[Resource[Any], Mapping[str, Any]]]:
 
 
 def pod_role() -> dict[str, Any]:
-    """What a database pod may do (spec deployment 2.4); the operator binds it in each namespace."""
+    """Permissions of database pods. The operator binds the role in each namespace (spec deployment 2.4)."""
     return {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRole",
@@ -95,7 +95,7 @@ def pod_role() -> dict[str, Any]:
 
 
 def configuration() -> dict[str, Any]:
-    """The operator's settings: the reference's defaults, our image, and what is better for a new installation."""
+    """The Zalando operator's defaults, with pgherd's images and the settings recommended for new installations."""
     return {
         "apiVersion": OPERATOR_CONFIGURATIONS.api_version,
         "kind": OPERATOR_CONFIGURATIONS.kind,

@@ -1,4 +1,4 @@
-"""What a machine must have for ``pgherd up``, checked before anything is started; ``pgherd doctor`` prints the same."""
+"""Requirements of ``pgherd up``, checked before anything starts and by ``pgherd doctor``."""
 
 from __future__ import annotations
 
@@ -30,22 +30,24 @@ OF_EXTENSIONS = {"libossp-uuid.so.16": "uuid-ossp", "libxslt.so.1": "xml2"}
 
 
 def checks(home: Home, settings: LocalSettings, *, running: bool) -> Iterator[Check]:
-    """One after the other. ``running``: the local cluster of this home runs, so its port is rightly taken."""
+    """Run the checks in order. If this home's cluster is ``running``, its port is expected to be in use."""
     yield _python()
     yield _platform()
     yield _python_packages()
     yield _libraries()
     yield _disk(home)
     yield _addresses(settings)
-    yield Check("port", CheckState.OK, f"{settings.server} is ours") if running else _port(settings)
+    yield (
+        Check("port", CheckState.OK, f"{settings.server} is used by this local cluster") if running else _port(settings)
+    )
     yield _user(home)
 
 
 def require(home: Home, settings: LocalSettings, *, running: bool) -> None:
-    """Raises LocalError with everything that is missing, and the cures."""
+    """Raise LocalError that lists every missing requirement with its fix."""
     lacking = [check for check in checks(home, settings, running=running) if check.state is CheckState.MISSING]
     if lacking:
-        raise LocalError("\n        ".join(f"{check.title}: {check.result}. Cure: {check.cure}" for check in lacking))
+        raise LocalError("\n        ".join(f"{check.title}: {check.result}. To fix: {check.cure}" for check in lacking))
 
 
 def _python() -> Check:
@@ -69,7 +71,7 @@ def _platform() -> Check:
 
 
 def _python_packages() -> Check:
-    """What the extra ``local`` of our own package asks for on this kind of machine."""
+    """Check the packages that the ``local`` extra requires on this platform."""
     named = [text for text in metadata.requires("pgherd") or () if re.search(r"extra == .local.", text)]
     named = [text for text in named if not re.search(f"platform_machine != .{platform.machine()}", text)]
     packages = [found[0] for text in named if (found := re.match(r"[\w.-]+", text))]
@@ -88,14 +90,14 @@ def _is_installed(package: str) -> bool:
 
 
 def _libraries() -> Check:
-    """By the loader's cache, so that a missing library is known before anything is downloaded."""
+    """Check the loader's cache, so that missing libraries are reported before any download."""
     tool = shutil.which("ldconfig", path=f"{os.environ.get('PATH', '')}:/sbin:/usr/sbin")
     if not tool:
         return Check("libraries", CheckState.WARNING, "cannot be listed here (no ldconfig); checked after the download")
     listed = subprocess.run([tool, "-p"], capture_output=True, text=True, check=False).stdout
     missing = [name for name in DEBIAN_PACKAGES if f"\t{name} " not in listed]
     if not missing:
-        return Check("libraries", CheckState.OK, "everything that PostgreSQL's programs load")
+        return Check("libraries", CheckState.OK, "all libraries that PostgreSQL needs")
     cure = f"sudo apt-get install {' '.join(sorted({DEBIAN_PACKAGES[name] for name in missing}))}"
     if set(missing) <= set(OF_EXTENSIONS):
         without = ", ".join(OF_EXTENSIONS[name] for name in missing)
@@ -117,7 +119,7 @@ def _disk(home: Home) -> Check:
     text = f"{free / 2**30:.1f} GiB free in {home.folder}"
     if free >= NEEDED_DISK:
         return Check("disk", CheckState.OK, text)
-    cure = f"free {NEEDED_DISK / 2**20:.0f} MiB, or set PGHERD_HOME to a folder on another disk"
+    cure = f"free {NEEDED_DISK / 2**20:.0f} MiB, or set PGHERD_HOME to a directory on another disk"
     return Check("disk", CheckState.MISSING, text, cure)
 
 
@@ -138,7 +140,7 @@ def _port(settings: LocalSettings) -> Check:
             probe_socket.bind((settings.address, settings.port))
         except OSError as error:
             holder = _other_home(settings.address)
-            cure = "choose others: pgherd up --address-range 127.99.0.0/16"
+            cure = "use another range: pgherd up --address-range 127.99.0.0/16"
             if holder:
                 cure = f"stop it: PGHERD_HOME={holder} pgherd down; or {cure}"
             occupant = f"a local cluster under {holder}" if holder else f"another program ({error.strerror})"
@@ -147,7 +149,7 @@ def _port(settings: LocalSettings) -> Check:
 
 
 def _other_home(address: str) -> str:
-    """The home of the localkube that serves this address, if one can be seen."""
+    """Home directory of the localkube at this address. Empty if none is visible."""
     for entry in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             words = entry.read_bytes().decode(errors="replace").split("\0")
@@ -163,7 +165,7 @@ def _user(home: Home) -> Check:
     try:
         sandbox = probe(place)
     except SandboxError as error:
-        return Check("user", CheckState.MISSING, str(error), "see there")
+        return Check("user", CheckState.MISSING, str(error), "follow the advice in the error")
     who = f"pods run as user id {sandbox.uid}"
-    ended = "ended as a PID namespace" if sandbox.namespace else "ended by walking their processes"
+    ended = "each in a PID namespace" if sandbox.namespace else "without PID namespaces"
     return Check("user", CheckState.OK, f"{who}, {ended}")

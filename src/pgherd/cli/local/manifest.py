@@ -14,16 +14,16 @@ NAME = Path("examples") / "first.yaml"
 
 
 def first_cluster() -> Path:
-    """The example, as installed with the package or as it stands in the clone."""
+    """Path of the example manifest, in the installed package or in the checkout."""
     package = Path(pgherd.__file__).parent
     for place in (package / NAME, package.parents[1] / NAME):
         if place.is_file():
             return place
-    raise LocalError(f"{NAME} is not installed. Cure: pgherd up --filename YOUR-MANIFEST, or pgherd up --empty")
+    raise LocalError(f"{NAME} is not installed. To fix: pgherd up --filename YOUR-MANIFEST, or pgherd up --empty")
 
 
 def majors(manifest: Path) -> list[int]:
-    """PostgreSQL majors that a manifest asks for; what cannot be read is left to the check that follows later."""
+    """The PostgreSQL major versions in a manifest. Invalid content is left to the later validation."""
     try:
         documents = [one.content for one in objects(str(manifest))]
     except ManifestError:

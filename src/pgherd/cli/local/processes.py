@@ -1,4 +1,4 @@
-"""The processes of a local cluster: what they are started with, and whether they run."""
+"""Command lines and status of the local cluster's processes."""
 
 from __future__ import annotations
 
@@ -16,20 +16,21 @@ from pgherd.cli.local.home import Home, LocalSettings
 from pgherd.cli.output import Format
 
 NAMESPACE = "pgherd"
-"""Of the operator, its Lease and its configuration."""
+"""Namespace of the operator, its Lease and its configuration."""
 
 CONFIGURATION = "pgherd"
 CONSOLE = "console"
 CONSOLE_PORT = 8081
-"""At the address of the API server, which each user of a machine has for himself."""
+"""The console listens on the API server's address, which differs for each user."""
 PATIENCE = 24 * 3600
-"""Seconds that the operator waits for the API server before it ends and is started again."""
+"""Seconds that the operator waits for the API server before it exits and is restarted."""
 
 
 def services(home: Home, settings: LocalSettings) -> list[Service]:
-    """localkube ends its pods on SIGUSR1, which ``down`` sends; on SIGTERM it leaves them running.
+    """The processes to supervise.
 
-    The environment says of which build they are: after an update both are replaced, and the pods go on.
+    localkube stops its pods on SIGUSR1, which ``down`` sends, and leaves them running on SIGTERM. The environment
+    identifies the build, so an update replaces these processes while the pods keep running.
     """
     serve = ["--home", home.data, "--cache", home.cache, "--config", home.programs, "--kubeconfig", home.kubeconfig]
     serve += ["--network", settings.address_range, "--address", settings.address, "--port", settings.port]
@@ -52,7 +53,7 @@ def services(home: Home, settings: LocalSettings) -> list[Service]:
 
 
 def build_of(packages: Iterable[Path]) -> str:
-    """A short name of what these folders' programs are now; another one after any change of a file."""
+    """A short fingerprint of the packages that changes whenever one of their Python files does."""
     digest = hashlib.sha256()
     for file in sorted(file for package in packages for file in package.rglob("*.py")):
         state = file.stat()
@@ -61,14 +62,14 @@ def build_of(packages: Iterable[Path]) -> str:
 
 
 def running(home: Home) -> bool:
-    """Whether localkube of this home runs."""
+    """True if this home's localkube is running."""
     if not home.folder.is_dir():
         return False
     return any(service.running for service in status(home.folder) if service.name == "localkube")
 
 
 def console_link(home: Home) -> str:
-    """What lets the next browser into the console of this home; empty when none runs."""
+    """The console's current one-time sign-in link. Empty if the console is not running."""
     try:
         said = json.loads(home.console_link.read_text())
     except (OSError, ValueError):
@@ -78,7 +79,7 @@ def console_link(home: Home) -> str:
 
 
 def last_line(log: Path) -> str:
-    """The last thing that a process wrote."""
+    """The last non-empty line of a log."""
     try:
         lines = log.read_text(errors="replace").splitlines()
     except OSError:
@@ -87,7 +88,7 @@ def last_line(log: Path) -> str:
 
 
 def show(folder: Path, form: Format) -> None:
-    """Print processes and places."""
+    """Print processes and paths."""
     home = Home(folder)
     settings = home.settings
     states = status(folder) if folder.is_dir() else []
@@ -102,7 +103,7 @@ def show(folder: Path, form: Format) -> None:
         processes = [{"name": process.name, "pid": process.pid, "running": process.running} for process in states]
         output.data({**places, "processes": processes}, form)
         return
-    output.heading("local cluster" if settings else "no local cluster; pgherd up makes one", places)
+    output.heading("local cluster" if settings else "no local cluster; pgherd up creates one", places)
     if states:
         output.say()
         rows = [[process.name, "running" if process.running else "stopped", process.pid or None] for process in states]

@@ -1,4 +1,4 @@
-"""Long work told step by step: bars and spinners on a terminal, plain lines elsewhere."""
+"""Progress display: bars and spinners on a terminal, plain lines elsewhere."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pgherd.cli.output import errors, note
 
 @dataclass
 class ProgressStep:
-    """One step while it runs: :meth:`tell` says what it does now."""
+    """A running step. :meth:`tell` updates its status."""
 
     title: str
     bar: Progress | None = None
@@ -22,7 +22,7 @@ class ProgressStep:
     last: str = ""
 
     def tell(self, text: str, fraction: float | None = None) -> None:
-        """``fraction`` is 0 to 1; without it the end is not known."""
+        """Show a status. ``fraction`` is between 0 and 1, or None if unknown."""
         if self.bar is not None and self.task is not None:
             total = None if fraction is None else 1.0
             self.bar.update(self.task, description=f"{self.title}: {text}", completed=fraction or 0.0, total=total)
@@ -33,13 +33,13 @@ class ProgressStep:
 
 @dataclass
 class Steps:
-    """``times`` are the seconds that each step took, by its title."""
+    """A sequence of steps. ``times`` maps each title to its duration in seconds."""
 
     times: dict[str, float] = field(default_factory=dict)
 
     @contextmanager
     def step(self, title: str, *, measured: bool = False) -> Iterator[ProgressStep]:
-        """Run a step; it is told as done unless it raises. ``measured``: it tells fractions, so it gets a bar."""
+        """Run a step and mark it as done unless it raises. A ``measured`` step gets a progress bar."""
         begun = time.monotonic()
         if errors().is_terminal:
             bars = [BarColumn(30)] if measured else []

@@ -1,4 +1,4 @@
-"""Waiting until every cluster of the local Kubernetes is as its manifest says, with a live view of its members."""
+"""Waits until every local cluster matches its manifest, and shows the members' progress."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pgherd.kube.resources import POSTGRESQLS
 
 READY_WITHIN = 300.0
 POOLERS_WITHIN = 20.0
-"""Seconds after the members, because PgBouncer may have to be fetched, and the database serves without."""
+"""Extra seconds to wait for poolers. PgBouncer may need a download, and the database works without it."""
 PAUSE = 0.25
 FAILED = ("CreateFailed", "UpdateFailed", "SyncFailed", "Invalid")
 
@@ -54,13 +54,13 @@ class LocalCluster:
 
     @property
     def refused(self) -> str:
-        """Why nothing more can be expected until somebody changes the manifest; empty otherwise."""
+        """The reason why the manifest was rejected, or an empty string."""
         validity = self.condition("ConfigurationValid")
         return str(validity.get("message", "")) if validity.get("status") == "False" else ""
 
     @property
     def ready(self) -> bool:
-        """Said to be ready for this generation, and seen to be: what is said may stem from before a stop."""
+        """True if both status and members are ready. The status alone may date from before a shutdown."""
         ready = self.condition("Ready")
         current = ready.get("observedGeneration") == self.resource["metadata"].get("generation")
         rows = self.members.rows
@@ -69,41 +69,41 @@ class LocalCluster:
 
     @property
     def settled(self) -> bool:
-        """Nothing to wait for. A pooler that has come up once, or cannot, changes by itself or not at all."""
+        """True if waiting is pointless. Only poolers that are starting for the first time are awaited."""
         return self.serving and not (self.ready and any(pooler.starting for pooler in self.poolers))
 
     @property
     def serving(self) -> bool:
-        """The same without its poolers."""
+        """Like :attr:`settled`, but ignores poolers."""
         return self.ready or self.wanted == 0 or bool(self.refused)
 
     def describe(self) -> str:
-        """One line."""
+        """Summarize the state in one line."""
         if self.refused:
-            return f"{self.name} cannot be made: {self.refused}"
+            return f"{self.name} cannot be created: {self.refused}"
         if self.settled and self.ready:
             return f"{self.name} is ready"
         rows = [" ".join(filter(None, (row.name, row.role, _state(row)))) for row in self.members.rows]
         rows += [f"{row.name} {row.pods} {row.note}".strip() for row in self.poolers]
-        state = ", ".join(rows) or self.word or "waits for the operator"
+        state = ", ".join(rows) or self.word or "waiting for the operator"
         failed = self.condition("Degraded").get("message", "") if self.word in FAILED else ""
         return f"{self.name}: {state}" + (f" ({failed})" if failed else "")
 
 
 def _state(row: MemberRow) -> str:
-    """A member that has no role yet begins, whatever its Patroni calls that."""
+    """The state to show. A member without a role is starting, whatever Patroni reports."""
     return row.trouble or (row.state if row.role else "starting")
 
 
 def _follows(row: MemberRow) -> bool:
-    """A replica that only runs, or reads the archive, has not found its primary yet."""
+    """True for a healthy leader or streaming replica. Other replicas have not found their primary yet."""
     return row.healthy and (row.leads or row.state == "streaming")
 
 
 async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
-    """All clusters, when each is ready or known to stay as it is.
+    """Wait until every cluster has settled, and return them.
 
-    Raises LocalError after :data:`READY_WITHIN` seconds with what was seen last.
+    Raises LocalError with their last state after :data:`READY_WITHIN` seconds.
     """
     loop = asyncio.get_running_loop()
     async with local_session(home) as session:
@@ -133,7 +133,7 @@ def _late(home: Home, clusters: list[LocalCluster]) -> LocalError:
     states = "; ".join(cluster.describe() for cluster in late) or "the API server does not answer"
     more = f"pgherd status {late[0].name}, pgherd logs {late[0].name}, or see " if late else "see "
     where = f"{more}{home.log('operator')}"
-    return LocalError(f"not ready after {READY_WITHIN:.0f} s: {states}. It goes on by itself; to find out: {where}")
+    return LocalError(f"not ready after {READY_WITHIN:.0f} s: {states}. The operator keeps trying. Details: {where}")
 
 
 async def _clusters(session: Session) -> list[LocalCluster]:
@@ -141,7 +141,7 @@ async def _clusters(session: Session) -> list[LocalCluster]:
     for resource in await session.kube.list(POSTGRESQLS.whole()):
         place = Session(session.kube, resource["metadata"]["namespace"])
         name = resource["metadata"]["name"]
-        # Asked for four times a second, and most clusters have none.
+        # This runs four times a second, and most clusters have no pooler.
         asks = any("onnectionPooler" in field for field in resource["spec"])
         poolers = await look_at_poolers(place, name) if asks else ()
         clusters.append(LocalCluster(resource, await look(place, name), poolers))

@@ -1,4 +1,4 @@
-"""What a person sees when ``up`` is done: what runs, how to reach it, what to try."""
+"""The summary that ``up`` prints: members, connection details and commands to try."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from pgherd.errors import PgherdError
 from pgherd.kube.resources import SERVICES
 
 PATIENT = 12
-"""Members and poolers shown; more only with ``pgherd status``."""
+"""Maximum rows per table. ``pgherd status`` shows all."""
 
 
 def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: float) -> None:
-    """Print it."""
+    """Print the summary."""
     program = _program()
     say()
     if not clusters:
-        say(f"Ready after {seconds:.0f} s, without a cluster. Make one: {program} apply -f MANIFEST")
+        say(f"Ready after {seconds:.0f} s, without a cluster. Create one: {program} apply -f MANIFEST")
         say(f"or in a browser: {console_link(home) or f'{program} console'}")
         say(f"kubeconfig: {home.kubeconfig}")
         return
@@ -52,7 +52,7 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
     link = console_link(home)
     say(f"console      {link or f'{program} console'}")
     if link:
-        say(f"             lets one browser in; {program} console opens another")
+        say(f"             the link works once; {program} console opens a new one")
     say(f"kubeconfig   export KUBECONFIG={home.kubeconfig}")
     say(f"stop         {program} down      (the data stays; {program} local reset removes it)")
 
@@ -66,20 +66,20 @@ def _reach(home: Home, cluster: LocalCluster, program: str, manifest: str) -> No
         user, psql = cluster.members.superuser, _psql(home)
         say(f"psql         PGPASSWORD=$({program} password {name}) {psql} -h {host} -p 5432 -U {user} postgres")
     say(f"             {program} psql {name}")
-    restorable = cluster.condition("BackedUp").get("message") or "the first base backup is being made"
+    restorable = cluster.condition("BackedUp").get("message") or "the first base backup is in progress"
     say(f"archive      {restorable}")
     say(f"             {program} backups {name}")
     say()
     if leader is not None and replica:
         say(f"try          {_kill(home, cluster, leader.name)}      kill the primary: a replica takes over")
-        say(f"             {program} switchover {name}      hand the primary role over in good order")
+        say(f"             {program} switchover {name}      switch over to a replica")
     say(f"             edit {manifest}: numberOfInstances: 3, a user, a parameter; then")
     say(f"             {program} apply -f {manifest}")
-    say(f"             {program} plan {name} --why      what would be done now, and why")
+    say(f"             {program} plan {name} --why      show pending steps and their reasons")
 
 
 async def _address(home: Home, cluster: LocalCluster) -> str:
-    """Of the service that leads to the primary."""
+    """Address of the primary's Service."""
     async with local_session(home) as session:
         try:
             service = await session.kube.get(SERVICES.whole().at(cluster.namespace, cluster.name))
@@ -89,7 +89,7 @@ async def _address(home: Home, cluster: LocalCluster) -> str:
 
 
 def _program() -> str:
-    """How this program can be called again: by its name when the PATH leads to it, else by its path from here."""
+    """The command to run pgherd again: its name if it is on the PATH, otherwise its path."""
     program = Path(sys.argv[0]).absolute()
     if shutil.which("pgherd") == str(program):
         return "pgherd"
@@ -99,7 +99,7 @@ def _program() -> str:
 
 
 def _kill(home: Home, cluster: LocalCluster, pod: str) -> str:
-    """localkube takes a request without a token from whoever runs it."""
+    """A command that deletes the pod. localkube needs no token from the user who runs it."""
     if shutil.which("kubectl"):
         return f"kubectl --kubeconfig {home.kubeconfig} delete pod {pod}"
     settings = home.settings

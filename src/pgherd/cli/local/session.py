@@ -12,7 +12,7 @@ from pgherd.kube.client import connect
 
 @asynccontextmanager
 async def local_session(home: Home) -> AsyncIterator[Session]:
-    """Open while the block runs."""
+    """Connect to the local cluster for the duration of the block."""
     kube = await connect(home.kubeconfig)
     try:
         yield Session(kube, kube.namespace)

@@ -1,7 +1,7 @@
-"""``pgherd up``: checks, programs, processes, objects, members, in this order.
+"""``pgherd up``: checks the machine, fetches programs, starts processes, creates objects and waits for members.
 
-Every part first looks at what is there, so a second ``up``, or one after a kill at any moment, goes on from there. An
-object that exists is never written again: its owner may have changed it.
+Every stage is idempotent, so ``up`` resumes after being killed at any point. Existing objects are never overwritten,
+because the user may have edited them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from pgherd.errors import LocalError
 
 @dataclass(frozen=True)
 class UpOptions:
-    """What was asked for. ``manifest`` None: the example."""
+    """Options of ``up``. Without ``manifest``, the example is used."""
 
     address_range: str | None = None
     manifest: Path | None = None
@@ -32,7 +32,7 @@ class UpOptions:
 
 
 def up(folder: Path, options: UpOptions) -> None:
-    """Have it all running. Raises LocalError, and whatever the API server says."""
+    """Start the local cluster. Raises LocalError, or the API server's error."""
     begun = time.monotonic()
     home = Home(folder)
     settings = home.choose(options.address_range)
@@ -47,8 +47,8 @@ def up(folder: Path, options: UpOptions) -> None:
         with steps.step("Local Kubernetes"):
             _start(home, settings)
     except OSError as error:
-        raise LocalError(f"{error.filename or folder}: {error.strerror}. Cure: {_cure(error)}") from None
-    # Only now: the Kubernetes client takes a second to import, in which localkube and the operator start.
+        raise LocalError(f"{error.filename or folder}: {error.strerror}. To fix: {_cure(error)}") from None
+    # Imported late: the Kubernetes client takes a second to load, while localkube and the operator start.
     from pgherd.cli.local.install import install
     from pgherd.cli.local.readiness import await_ready
     from pgherd.cli.local.screen import show
@@ -70,14 +70,14 @@ def _start(home: Home, settings: LocalSettings) -> None:
     try:
         supervisor.start(home.folder, services(home, settings))
     except supervisor.SupervisorError as error:
-        raise LocalError(f"{error}; the last line there: {last_line(home.log('localkube'))}") from None
+        raise LocalError(f"{error}; last log line: {last_line(home.log('localkube'))}") from None
 
 
 def _cure(error: OSError) -> str:
     import errno
 
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
-        return "free some disk space, or set PGHERD_HOME to a folder on another disk"
+        return "free some disk space, or set PGHERD_HOME to a directory on another disk"
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
-        return "set PGHERD_HOME to a folder where you may write"
-    return "see PGHERD_HOME"
+        return "set PGHERD_HOME to a writable directory"
+    return "check PGHERD_HOME"

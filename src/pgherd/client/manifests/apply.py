@@ -1,4 +1,4 @@
-"""Manifests on their way to the API server, or to a dry run there."""
+"""Sends manifests and patches to the API server, optionally as a dry run."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from pgherd.kube.client import NO_VERSION, Kube
 from pgherd.kube.resources import Ref, resource_of
 
 MANAGER = "pgherd-cli"
-CHANGED_MEANWHILE = "changed meanwhile. Cure: run the command again, and look at what it brings now"
+CHANGED_MEANWHILE = "changed meanwhile. Run the command again to preview the current state"
 ANNOTATIONS_LIMIT = 256 * 1024
-"""Bytes of all annotations of an object, a limit of Kubernetes."""
+"""Kubernetes' limit on the total size of an object's annotations, in bytes."""
 UNSENT = (*SERVERS_OWN, "deletionTimestamp", "deletionGracePeriodSeconds")
 UNPATCHED = ("apiVersion", "kind", "metadata", "status")
 
@@ -27,10 +27,10 @@ UNPATCHED = ("apiVersion", "kind", "metadata", "status")
 async def send(
     kube: Kube, manifest: Mapping[str, Any], *, force_conflicts: bool = False, dry_run: bool = False
 ) -> dict[str, Any]:
-    """Apply a manifest and return the resulting object. Server-side apply: fields of other managers stay.
+    """Apply a manifest server-side and return the resulting object. Fields of other managers are kept.
 
-    A field that a former manifest had, also one that kubectl applied, is removed if this manifest does not have it.
-    Raises PgherdError with the server's message and a fix if it refuses, and if the apply would undo changes of others.
+    Fields of a previous manifest, even one applied by kubectl, are removed if this manifest lacks them. Raises
+    PgherdError if the server rejects the manifest, or if the apply would undo another manager's changes.
     """
     ref = resource_of(str(manifest["kind"])).whole().of(manifest)
     current = await kube.find(ref)
@@ -62,14 +62,16 @@ async def _apply(
     call = Call("PATCH", ref.path, f"apply {ref}", parameters, manifest, "application/apply-patch+yaml")
     try:
         return views.mapping.decode(await kube.connection.fetch(call))
-    except Conflict:  # of the version that the manifest names, or of an edit since the dry run
+    except Conflict:  # a stale resourceVersion, or an edit since the dry run
         raise PgherdError(f"{ref} {CHANGED_MEANWHILE}") from None
     except NotFound as error:
-        definition = "is the definition installed? pgherd crd | kubectl apply --server-side -f -"
+        definition = "is the CRD installed? pgherd crd | kubectl apply --server-side -f -"
         cure = (
-            f"make the namespace {ref.namespace}, or name another with -n" if "namespaces" in str(error) else definition
+            f"create the namespace {ref.namespace}, or name another with -n"
+            if "namespaces" in str(error)
+            else definition
         )
-        raise PgherdError(f"{error}. Cure: {cure}") from None
+        raise PgherdError(f"{error}. To fix: {cure}") from None
     except KubernetesError as error:
         raise PgherdError(f"the API server refused it: {error}") from None
 
@@ -82,12 +84,12 @@ def _refusal(
     changes = "; ".join(str(one) for one in compare(ref.resource.kind, before, after) if one.path.startswith(fields))
     if programs := owners.synchronizers(undone):
         return (
-            f"{ref} is kept up to date by {programs}, and this would change: {changes}. Cure: change the manifest "
+            f"{ref} is kept up to date by {programs}, and this would change: {changes}. To fix: change the manifest "
             f"there. With --force-conflicts the change lasts until the next synchronization"
         )
     return (
         f"{ref} was changed elsewhere since this manifest was applied (pgherd set, an upgrade, kubectl edit, …), "
-        f"and this would undo it: {changes}. Cure: write the present values into the manifest, or restore the values "
+        f"and this would undo it: {changes}. To fix: write the current values into the manifest, or restore the values "
         f"of the manifest with --force-conflicts"
     )
 
@@ -112,7 +114,7 @@ async def _take_over(
 
 
 async def _checked(kube: Kube, ref: Ref[Any], current: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
-    """The object with the server's defaults and checks; nothing is changed."""
+    """Return the object as defaulted and validated by a dry run on the server."""
     parts = {f"/{key}": value for key, value in wanted.items() if key not in UNPATCHED}
     parts |= {f"/metadata/{key}": wanted["metadata"].get(key) or {} for key in ("labels", "annotations")}
     changes: list[Any] = [{"op": "add", "path": path, "value": value} for path, value in parts.items()]
@@ -126,7 +128,7 @@ async def _checked(kube: Kube, ref: Ref[Any], current: Mapping[str, Any], wanted
 
 
 def _remembered(body: Mapping[str, Any], manifest: Mapping[str, Any], current: Mapping[str, Any]) -> Mapping[str, Any]:
-    """With the annotation from which the next ``kubectl apply`` learns what this manifest had, if kubectl is in use."""
+    """Update kubectl's last-applied annotation, if present, so that the next ``kubectl apply`` diffs correctly."""
     if LAST_APPLIED not in (current["metadata"].get("annotations") or {}):
         return body
     metadata = {key: value for key, value in manifest["metadata"].items() if key != "resourceVersion"}
@@ -139,7 +141,7 @@ def _remembered(body: Mapping[str, Any], manifest: Mapping[str, Any], current: M
 
 
 def as_written(manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """The manifest without what an API server, kubectl and the operator add, so that a saved object can be applied."""
+    """Remove fields added by the API server, kubectl and the operator, so that a saved object can be applied."""
     written = {key: value for key, value in manifest.items() if key != "status"}
     if not isinstance(manifest.get("metadata"), Mapping):
         # Not a manifest yet: the caller reports that.
@@ -155,15 +157,15 @@ def as_written(manifest: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def as_new(manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """For an object that somebody else may have made by now: :func:`send` then refuses to change that one."""
+    """Mark a manifest as create-only: :func:`send` fails if the object exists by then."""
     return {**manifest, "metadata": {**manifest["metadata"], "resourceVersion": NO_VERSION}}
 
 
 def without_emptied(manifest: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, Any]:
-    """The manifest without the sections that it empties (``parameters: {}`` where there were some).
+    """Drop sections that the manifest empties, such as ``parameters: {}`` where there were parameters.
 
-    An API server makes ``null`` of such a section, which the definition of our resources then refuses. Leaving it out
-    means the same: who applied the former content takes it away.
+    The API server turns such a section into ``null``, which the CRD rejects. Omitting it has the same effect, because
+    server-side apply removes the manager's previous content.
     """
     result: dict[str, Any] = {}
     for key, value in manifest.items():
@@ -176,9 +178,9 @@ def without_emptied(manifest: Mapping[str, Any], current: Mapping[str, Any]) -> 
 
 
 async def change(kube: Kube, ref: Ref[Any], patch: Mapping[str, Any], seen: Mapping[str, Any]) -> None:
-    """Change single fields of an object that was ``seen``, by a merge patch.
+    """Apply a merge patch, provided that the manifest is still as it was ``seen``.
 
-    Raises PgherdError when somebody else has changed it since, and when the server refuses the change.
+    Raises PgherdError if it has changed since, or if the server rejects the patch.
     """
     version = seen["metadata"]["resourceVersion"]
     while True:
@@ -196,10 +198,10 @@ async def change(kube: Kube, ref: Ref[Any], patch: Mapping[str, Any], seen: Mapp
 
 
 async def present_version(kube: Kube, ref: Ref[Any], seen: Mapping[str, Any]) -> str:
-    """The resource version of an object whose manifest is still the one that was ``seen``.
+    """Return the current resourceVersion of an object whose manifest is still as it was ``seen``.
 
-    The operator writes its status all the time, which makes another resource version and changes nothing that a person
-    decides about. Raises PgherdError when the manifest has changed, or it is another object of that name.
+    Status updates change the resourceVersion but do not invalidate the user's decision. Raises PgherdError if the
+    manifest has changed or the object was recreated.
     """
     present = (await kube.get(ref.resource.whole().at(ref.namespace, ref.name)))["metadata"]
     if any(present.get(key) != seen["metadata"].get(key) for key in ("uid", "generation", "annotations")):

@@ -1,8 +1,7 @@
-"""Single fields of a cluster, as people write them on a command line: ``volume.size=10Gi``.
+"""Parses command-line assignments such as ``volume.size=10Gi``.
 
-The fields themselves say what a value has to be: the text of a number stays text where the field is a string, as
-that of a parameter. A key with a dot inside needs no quotes where the last map is one of free keys
-(``postgresql.parameters.auto_explain.log_min_duration=1s``).
+The field determines the value's type: a number stays a string in a string field, such as a parameter. Keys of a
+free-form map may contain dots without quoting (``postgresql.parameters.auto_explain.log_min_duration=1s``).
 """
 
 from __future__ import annotations
@@ -24,19 +23,19 @@ SCALARS: dict[str, type] = {"integer": int, "boolean": bool, "number": float}
 def patch_of(assignments: Sequence[str]) -> dict[str, Any]:
     """The merge patch of the ``spec``. ``FIELD=VALUE`` sets a field, ``FIELD-`` removes it.
 
-    Raises PgherdError for a field that does not exist, with the likely one.
+    Raises PgherdError for an unknown field, and suggests the closest one.
     """
     spec: dict[str, Any] = {}
     for assignment in assignments:
         path, is_set, text = assignment.partition("=")
         if not is_set and not path.endswith("-"):
-            raise PgherdError(f"{assignment}: says no value. Cure: write FIELD=VALUE, or FIELD- to remove it")
+            raise PgherdError(f"{assignment}: has no value. To fix: write FIELD=VALUE, or FIELD- to remove it")
         keys, kind = _resolved(path if is_set else path[:-1])
         inner = spec
         for key in keys[:-1]:
             inner = inner.setdefault(key, {})
             if not isinstance(inner, dict):
-                raise PgherdError(f"{assignment}: {key} is set as a whole already. Cure: name it once")
+                raise PgherdError(f"{assignment}: {key} is already set as a whole. Set it only once")
         inner[keys[-1]] = _value(path, text, kind) if is_set else None
     return {"spec": spec}
 
@@ -67,7 +66,7 @@ def _kind(path: str, field: str) -> str:
         cure = "pgherd explain postgresql.spec lists all fields"
         if path.lower() in PARAMETERS:
             cure = f"write postgresql.parameters.{path}"
-        raise PgherdError(f"{path}: {error.args[0]}\nCure: {cure}") from None
+        raise PgherdError(f"{path}: {error.args[0]}\nTo fix: {cure}") from None
 
 
 def _value(path: str, text: str, kind: str) -> Any:
@@ -77,9 +76,9 @@ def _value(path: str, text: str, kind: str) -> Any:
     try:
         value = load(text)
     except yaml.YAMLError:
-        raise PgherdError(f"{path}: {text!r} is no YAML; the field is of type {kind}") from None
-    if value is None:  # of a shell's variable that is not set, say
-        raise PgherdError(f"{path}=: says no value. Cure: write {path}- to remove the field")
+        raise PgherdError(f"{path}: {text!r} is not valid YAML; the field is of type {kind}") from None
+    if value is None:  # for example, an unset shell variable
+        raise PgherdError(f"{path}=: has no value. To fix: write {path}- to remove the field")
     if wanted is not None and type(value) not in (wanted, int if wanted is float else wanted):
-        raise PgherdError(f"{path}: {text!r} is of another type; the field is of type {kind}")
+        raise PgherdError(f"{path}: {text!r} has the wrong type; the field is of type {kind}")
     return value

@@ -1,10 +1,10 @@
-"""Fields of a manifest that another program applied, on the way to us. Pure.
+"""Takes over fields that another tool applied. Pure.
 
-Server-side apply removes a field only if the same manager applied it before. So what ``kubectl apply`` wrote would stay
-when it is removed from the file: a superuser, for example. The entries of the programs that apply whole manifests
-therefore become ours first (Kubernetes documentation, "Upgrading from client-side apply to server-side apply").
+Server-side apply removes a field only if the same manager applied it before. So a superuser added by ``kubectl apply``
+would survive its removal from the file. pgherd therefore first takes over the entries of tools that apply whole
+manifests (Kubernetes documentation, "Upgrading from client-side apply to server-side apply").
 
-What single edits wrote (``kubectl edit``, ``pgherd set``) stays with its manager: it was in no file.
+Fields from single edits (``kubectl edit``, ``pgherd set``) keep their manager, because they were never in a file.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Path = tuple[str, ...]
 """Elements as ``fieldsV1`` writes them: ``f:name``, ``k:{"name":"x"}``, ``v:"x"``."""
 
 CONSOLE = "pgherd-console"
-"""Manager of the clusters that people create in the console. Their later edits there have the operator's."""
+"""Manager of clusters created in the console. Later edits there use the operator's manager name."""
 BY_HAND = frozenset(
     {
         CONSOLE,
@@ -36,7 +36,7 @@ BY_HAND = frozenset(
         "before-first-apply",
     }
 )
-"""Managers of whole manifests that a person sends. ``kubectl`` is ``kubectl apply --server-side``."""
+"""Managers of whole manifests that a user applies. ``kubectl`` is ``kubectl apply --server-side``."""
 
 SYNCHRONIZERS: Mapping[str, str] = {
     "argocd-controller": "Argo CD",
@@ -48,12 +48,12 @@ SYNCHRONIZERS: Mapping[str, str] = {
     "HashiCorp": "Terraform",
     "pulumi-kubernetes": "Pulumi",
 }
-"""Managers of whole manifests that come from elsewhere, and come again. Others are known by their operation, Apply."""
+"""Tools that repeatedly apply manifests from another source. Unlisted ones are recognised by the Apply operation."""
 
 OPERATOR = "pgherd"
 
 ANNOTATION: Path = ("f:metadata", "f:annotations", f"f:{LAST_APPLIED}")
-"""In no manifest that a person wrote, so a manifest without it does not remove it."""
+"""kubectl's annotation. Users never write it, so a manifest without it does not remove it."""
 
 
 @dataclass(frozen=True)
@@ -65,11 +65,11 @@ class Owners:
 
     @classmethod
     def of(cls, obj: Mapping[str, Any], manager: str) -> Owners:
-        """Those of an object as the API server gives it."""
+        """Read the field owners of an object from the API server."""
         return cls(tuple(obj["metadata"].get("managedFields") or ()), manager)
 
     def left_behind(self, after: Mapping[str, Any]) -> frozenset[Path]:
-        """Fields of former manifests that are only in ``after``, the result of our apply, because we never had them."""
+        """Fields of previous manifests that remain in ``after``, our apply's result, as we never owned them."""
         former = [entry for entry in self.entries if self._is_former(entry)]
         names = {_name(entry) for entry in former}
         applied = Owners.of(after, self.manager).entries
@@ -90,7 +90,7 @@ class Owners:
         return lost | {path for path in removed if self.is_synchronized(path)}
 
     def is_synchronized(self, path: Path) -> bool:
-        """True if a synchronizing program has a field, or one below it."""
+        """True if a synchronizing tool owns this field or one below it."""
         return bool(self.synchronizers(frozenset({path})))
 
     def synchronizers(self, changed: frozenset[Path]) -> str:
@@ -103,9 +103,9 @@ class Owners:
         return ", ".join(dict.fromkeys(names))
 
     def former(self, *, synchronized: bool) -> list[dict[str, Any]]:
-        """The entries after we took over those of manifests that were sent by hand; empty if there are none.
+        """The ``managedFields`` after taking over manually applied manifests. Empty if there are none.
 
-        ``synchronized``: take over those of synchronizing programs, too.
+        With ``synchronized``, the entries of synchronizing tools are taken over too.
         """
         theirs = [entry for entry in self.entries if _is_by_hand(entry) or (synchronized and self._is_former(entry))]
         if not theirs:
@@ -182,7 +182,7 @@ def _program(entry: Entry) -> str:
 
 
 def _highest(path: Path, above: set[Path]) -> Path:
-    """A section that holds nothing else goes with its last field; metadata and the like stay."""
+    """Widen a removal to the parent sections that it empties. Top-level sections are kept."""
     while len(path) > 2 and path[:-1] not in above:
         path = path[:-1]
     return path
@@ -202,7 +202,7 @@ def _child(value: Any, element: str) -> Any:
 
 
 def _nested(owned: Iterable[Path]) -> dict[str, Any]:
-    """The notation of ``fieldsV1``."""
+    """Convert paths to the ``fieldsV1`` notation."""
     root: dict[str, Any] = {}
     for path in sorted(owned):
         node = root

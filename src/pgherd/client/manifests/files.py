@@ -1,7 +1,7 @@
-"""Files on the command line → the objects in them, each with its lines.
+"""Loads the objects, with line numbers, from files named on the command line.
 
-A folder stands for all its ``.yaml``, ``.yml`` and ``.json`` files, at any depth and in the order of their names; what
-begins with a dot is passed over. ``-`` is standard input. A ``List`` (or ``postgresqlList``) is the objects in it.
+A directory stands for its ``.yaml``, ``.yml`` and ``.json`` files, recursively and sorted by name. Hidden files are
+skipped. ``-`` is standard input. A ``List`` or ``postgresqlList`` is expanded into its items.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _ESCAPED = re.compile("[\udc80-\udcff]")
 
 @dataclass(frozen=True)
 class ObjectInFile:
-    """One object and the file that it stands in."""
+    """An object and its source file."""
 
     source: str
     document: Document
@@ -41,17 +41,17 @@ class ObjectInFile:
 
     @property
     def kind(self) -> str:
-        """Empty for what has none."""
+        """The object's kind, or an empty string."""
         kind = self.content.get("kind") if isinstance(self.content, Mapping) else None
         return kind if isinstance(kind, str) else ""
 
     def place(self, fault: Fault) -> str:
-        """``file:line`` of a fault."""
+        """The ``file:line`` of an error."""
         return f"{self.source}:{self.document.line(fault.path)}"
 
 
 def read_text(file: str) -> str:
-    """The text of a file, or of standard input for ``-``: UTF-8, or UTF-16 with its mark, as PowerShell writes it.
+    """Read a file, or standard input for ``-``. Accepts UTF-8, and UTF-16 with a BOM as PowerShell writes it.
 
     Bytes of another encoding are accepted in comments. Raises PgherdError for a file that cannot be read, and
     ManifestError with the line of other bytes that are not UTF-8.
@@ -68,13 +68,13 @@ def read_text(file: str) -> str:
             return text
         line = content.count(b"\n", 0, error.start) + 1
         cure = f"save the file as UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 {file}"
-        problem = f"holds the byte 0x{content[error.start]:02X}, which is not UTF-8 text"
+        problem = f"contains the byte 0x{content[error.start]:02X}, which is not UTF-8 text"
         raise ManifestError("standard input" if file == "-" else file, [Fault(f"line {line}", problem, cure)]) from None
 
 
 @cache
 def _content(stream: TextIO) -> bytes:
-    """All of standard input. A command may ask for it again, and it can be read only once."""
+    """Read standard input. Cached, because a command may need it twice."""
     return stream.buffer.read()
 
 
@@ -92,7 +92,7 @@ def _with_readable_values(content: bytes) -> str | None:
 
 
 def files_of(paths: Sequence[str]) -> list[str]:
-    """Folders replaced by the files in them, each file once."""
+    """Expand directories into their files, without duplicates."""
     return list(dict.fromkeys(file for path in paths for file in _files(path)))
 
 
@@ -105,14 +105,14 @@ def objects(file: str) -> list[ObjectInFile]:
 
 
 def postgresqls(paths: Sequence[str]) -> list[ObjectInFile]:
-    """Every ``postgresql`` in these files and folders. Raises PgherdError if there is none, or a misspelled one."""
+    """Every ``postgresql`` in these files and directories. Raises PgherdError if there is none, or a misspelled one."""
     manifests = [manifest for file in files_of(paths) for manifest in objects(file)]
     for manifest in manifests:
         if is_ours(manifest.content) and (fault := type_fault(manifest.content)):
             raise PgherdError(f"{manifest.place(fault)}: {fault}")
     found = [manifest for manifest in manifests if manifest.kind == "postgresql"]
     if not found:
-        raise PgherdError(f"{', '.join(paths)}: holds no postgresql. Cure: give a manifest, as examples/minimal.yaml")
+        raise PgherdError(f"{', '.join(paths)}: contains no postgresql. For a manifest, see examples/minimal.yaml")
     return found
 
 
@@ -140,7 +140,7 @@ def _flat(document: Document) -> Iterator[Document]:
 
 
 def _faults_below(faults: Sequence[Fault], at: str) -> tuple[Fault, ...]:
-    """Those of one item, with their paths in it."""
+    """The errors of one list item, with paths relative to that item."""
     return tuple(replace(fault, path=fault.path[len(at) :].lstrip(".")) for fault in faults if _below(fault.path, at))
 
 

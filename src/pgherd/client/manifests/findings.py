@@ -1,6 +1,6 @@
-"""Everything that can be said about one object without an API server: faults, and remarks that stop nothing.
+"""Offline validation of one object.
 
-A manifest that passes every check of its fields is also built: what no builder can make of it is a fault, too.
+If all fields are valid, the child objects are also built, and any failure to build them is an error too.
 """
 
 from __future__ import annotations
@@ -32,10 +32,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Findings:
-    """``faults``: the object cannot be used as it is. ``remarks``: it works, and not quite as written.
+    """Result of validating an object.
 
-    ``notes``: what it asks for and this version does not do yet, in the words of the condition. ``skipped``: parts of a
-    cluster that are not created, although the cluster is.
+    * ``faults``: errors that make it unusable
+    * ``remarks``: warnings; it works, but not quite as written
+    * ``notes``: requested features that this version does not support, worded like the condition
+    * ``skipped``: parts that are not created, although the cluster is
     """
 
     faults: tuple[Fault, ...] = ()
@@ -45,9 +47,9 @@ class Findings:
 
 
 def findings(document: Document, config: OperatorConfiguration | None = None, *, created: bool = False) -> Findings:
-    """Check one object; of a kind that is not ours only that it is an object with a name.
+    """Validate one object. For foreign kinds, only check that it is an object with a name.
 
-    ``created``: it is a cluster that exists, which may keep what no new one could have.
+    ``created`` marks an existing cluster, which may keep values that are invalid for new ones.
     """
     obj = document.content
     if not isinstance(obj, Mapping):
@@ -79,7 +81,7 @@ def findings(document: Document, config: OperatorConfiguration | None = None, *,
 
 
 def _without_templates(faults: tuple[Fault, ...]) -> Iterator[Fault]:
-    """The faults, but one only for all values that Helm has still to fill in."""
+    """Collapse all errors caused by unrendered Helm expressions into one."""
     templates = [fault for fault in faults if is_template(fault.value)]
     if templates:
         yield Fault(templates[0].path, TEMPLATE, TEMPLATE_CURE, templates[0].value)
@@ -140,11 +142,10 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
 
 
 def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:
-    """Databases that are not created, in the words of the plan, and whether that is certain.
+    """Yield an error for each database that would not be created, and whether that is certain.
 
-    Only the cluster knows its infrastructure roles. Where the configuration names some, an owner that is no role of the
-    manifest is doubted only if a role of the manifest has a similar name. Without a configuration nothing is known of
-    them.
+    Infrastructure roles are unknown offline. If the configuration defines some, an unknown owner is reported only if it
+    resembles a role in the manifest. Without a configuration, the owner may still be an infrastructure role.
     """
     from pgherd.desired.databases.databases import desired_databases, similar_role
     from pgherd.desired.databases.infrastructure_roles import role_definitions
@@ -158,7 +159,7 @@ def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:
 
 
 def _placed(fault: Fault, prefix: str) -> Fault:
-    """A path of an option as it is written in this form."""
+    """Rewrite an option's path for the configuration format in use."""
     path = fault.path if prefix == "configuration." else fault.path.rpartition(".")[2]
     return Fault(prefix + path, fault.problem, fault.cure, fault.value)
 

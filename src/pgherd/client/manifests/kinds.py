@@ -1,7 +1,6 @@
-"""Objects whose kind or version is misspelled. Pure.
+"""Detects a misspelled kind or API version. Pure.
 
-An object of our API group is never of another kind: a program that passes over the kinds of others must not pass over
-it.
+Validation skips foreign kinds, but must not skip an object of pgherd's API group because of a typo.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""A YAML file with the line of everything in it.
+"""Parses YAML and records the line of every field.
 
-Read as Kubernetes' tools read it: no value becomes a date, and a key that stands twice is a fault instead of a loss.
+As in Kubernetes tools, values never become dates, and a duplicate key is an error.
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import path_of
 
 TEMPLATE = "is a Helm template, not a manifest"
-TEMPLATE_CURE = "check what Helm makes of it: helm template RELEASE CHART | pgherd validate -f -"
+TEMPLATE_CURE = "validate the rendered chart: helm template RELEASE CHART | pgherd validate -f -"
 
 _UNREADABLE = re.compile("[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 _BLANK = re.compile("[\u00a0\u2000-\u200f\u2028-\u202f\u205f-\u2064\u3000\ufeff]")
-"""Spaces that are no spaces in YAML, as in text that was copied from a web page."""
+"""Unicode spaces that YAML does not treat as whitespace. They often come from web pages."""
 _TEMPLATE_ACTION = re.compile(r"\{\{.*?\}\}")
 
 
 def is_template(text: str) -> bool:
-    """Whether Helm, or another program with ``{{ … }}``, has still to fill something in."""
+    """True if the text contains an unrendered ``{{ … }}`` expression."""
     return _TEMPLATE_ACTION.search(text) is not None
 
 
 @dataclass(frozen=True)
 class Document:
-    """One document. ``lines`` maps paths, as faults write them, to lines from 1.
+    """One YAML document. ``lines`` maps field paths to line numbers, starting at 1.
 
-    ``repeated`` are keys that occur twice. ``misread`` are keys that mean another text than they show: ``yes``.
+    ``repeated`` lists duplicate keys. ``misread`` lists keys that YAML converts, such as ``yes``.
     """
 
     content: Any
@@ -44,7 +44,7 @@ class Document:
     misread: tuple[Fault, ...] = ()
 
     def line(self, path: str) -> int:
-        """Line of a path; of the nearest thing above it when it is not there."""
+        """Line of a path, or of its nearest existing parent."""
         while path and path not in self.lines:
             path = path[: max(path.rfind("."), path.rfind("["), 0)]
         return self.lines.get(path, self.lines.get("", 1))
@@ -99,7 +99,7 @@ def _character_fault(text: str) -> Fault:
     before = text[: match.start()]
     where = f"line {before.count(chr(10)) + 1}, column {len(before) - (before.rfind(chr(10)) + 1) + 1}"
     cure = f'remove it, or write it as "\\x{ord(match[0]):02x}" in double quotes'
-    return Fault(where, f"holds the control character U+{ord(match[0]):04X}", cure)
+    return Fault(where, f"contains the control character U+{ord(match[0]):04X}", cure)
 
 
 def _first_template(text: str) -> str:
@@ -108,10 +108,10 @@ def _first_template(text: str) -> str:
 
 
 def _places(root: yaml.Node, most: int) -> tuple[dict[str, int], tuple[Fault, ...], tuple[Fault, ...]]:
-    """The line of each path, keys that occur twice, and keys that are read as another text.
+    """Return the line of each path, the duplicate keys and the converted keys.
 
-    Raises ValueError for more than ``most`` places: a text has fewer than it has characters, unless its aliases
-    (``*a``) multiply each other. A few lines of those would keep the console busy for years.
+    Raises ValueError for more than ``most`` paths. A text has fewer paths than characters, unless nested aliases
+    (``*a``) multiply them. A few lines of those could hang the console.
     """
     lines: dict[str, int] = {"": root.start_mark.line + 1}
     repeated: list[Fault] = []
@@ -119,14 +119,14 @@ def _places(root: yaml.Node, most: int) -> tuple[dict[str, int], tuple[Fault, ..
     for parts, line, written in _walk(root, ()):
         path = path_of(parts)
         if path in lines and isinstance(parts[-1], str):
-            repeated.append(Fault(path, f"stands twice, in lines {lines[path]} and {line}", "keep one of them"))
+            repeated.append(Fault(path, f"appears twice, in lines {lines[path]} and {line}", "keep one of them"))
         if written != parts[-1]:
             misread.append(
                 Fault(path, f"is written as {written}", f'write "{written}" in quotes if you mean this text')
             )
         lines.setdefault(path, line)
         if len(lines) > most:
-            raise ValueError("its aliases make too much of it")
+            raise ValueError("its aliases expand to too much data")
     return lines, tuple(repeated), tuple(misread)
 
 

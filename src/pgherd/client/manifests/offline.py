@@ -1,7 +1,7 @@
-"""What can be built without a cluster: the context of one manifest, with a stand-in for every password.
+"""Builds a manifest's objects offline, with a placeholder for every password.
 
-What only a cluster knows is left out: the UID of the resource (so children have no owner yet), infrastructure roles,
-and the content of the ConfigMaps and Secrets that the configuration names (they count as there and empty).
+The resource's UID is unknown, so children have no owner. Infrastructure roles are omitted. ConfigMaps and Secrets named
+by the configuration are assumed to exist and be empty.
 """
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ def offline_context(
 
 
 def all_manifests(ctx: Context) -> tuple[Manifest, ...]:
-    """What the namespace shares, then the children, in the order of creation. Raises ManifestError."""
+    """The namespace's shared objects, then the children, in creation order. Raises ManifestError."""
     return (*desired_shared(ctx), *desired_children(ctx))
 
 
 def unseen(config: OperatorConfiguration) -> Iterator[str]:
-    """Sentences about what the configuration takes from objects of the cluster."""
+    """Describe the configured inputs that cannot be read offline."""
     options = config.kubernetes
     named = {
         "variables": (
@@ -64,6 +64,6 @@ def unseen(config: OperatorConfiguration) -> Iterator[str]:
     for content, entries in named.items():
         for kind, option, name in entries:
             if name:
-                yield f"{content} of {kind} {name} ({option}) are known in the cluster only and left out"
+                yield f"{content} of {kind} {name} ({option}) cannot be read offline and are omitted"
     for role in options.infrastructure_roles_secrets:
-        yield f"roles of Secret {role.secretname} (infrastructure_roles_secrets) are known in the cluster only"
+        yield f"roles of Secret {role.secretname} (infrastructure_roles_secrets) cannot be read offline"

@@ -1,6 +1,6 @@
-"""Sizes that Kubernetes and Linux accept. Pure.
+"""Size limits of Kubernetes and Linux. Pure.
 
-An object that is too large is refused before anything else is checked: the checks take time for each user.
+Sizes are checked first, because the other checks take time for each role in the manifest.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _LIST = re.compile(r"\bkind[\"']?\s*:\s*[\"']?\w*List\b")
 
 
 def text_fault(text: str) -> Fault | None:
-    """The fault of the first document that must be too large as an object, found without parsing it.
+    """Report the first document that is certainly too large, without parsing it.
 
     Indentation and comments do not count. A ``List`` may hold any number of objects.
     """
@@ -45,7 +45,7 @@ def text_fault(text: str) -> Fault | None:
 
 
 def object_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
-    """Faults of an object that the API server would refuse for its size."""
+    """Errors for an object that exceeds the API server's size limits."""
     if (size := len(msgspec.json.encode(obj))) > OBJECT:
         yield _too_large("", size, "an object", OBJECT)
     metadata = obj.get("metadata")
@@ -58,7 +58,7 @@ def object_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
 
 
 def child_faults(manifest: Mapping[str, Any]) -> Iterator[Fault]:
-    """Faults of an object that the operator would make, if the API server or the kernel would refuse it."""
+    """Errors for a generated object that exceeds the limits of the API server or the kernel."""
     child = f"{manifest['kind']} {manifest['metadata']['name']}"
     size = _bytes(manifest["metadata"].get("annotations") or {})
     if size > ANNOTATIONS:

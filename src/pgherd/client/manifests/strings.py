@@ -1,4 +1,4 @@
-"""Texts in a manifest that an API server refuses or that another program should have replaced. Pure."""
+"""Checks of strings in a manifest: unrendered Helm expressions, labels, annotations and time zones."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def helm_expression(obj: Mapping[str, Any]) -> Fault | None:
 
 
 def metadata_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
-    """Labels and annotations of a cluster that the API server refuses, there or on the objects made for it."""
+    """Errors in labels and annotations that the API server would reject on the cluster or its children."""
     metadata, spec = obj.get("metadata") or {}, obj.get("spec") or {}
     team = spec.get("teamId")
     if isinstance(team, str) and not is_label_value(team):  # all objects of the cluster have it as a label
@@ -67,7 +67,7 @@ _PLACE = re.compile(r"[A-Za-z_]+(/[A-Za-z0-9_+-]+)+")
 
 
 def time_zone_remarks(postgresql: Postgresql) -> Iterator[Fault]:
-    """No faults, because the image may know newer names."""
+    """Warn about time zones that this machine does not know. They are not errors: the image may know newer names."""
     known: dict[str, str] = {}
     for name, value in (postgresql.spec.postgresql.parameters or {}).items():
         if name.lower() not in PARAMETERS or not _PLACE.fullmatch(value):
@@ -76,5 +76,5 @@ def time_zone_remarks(postgresql: Postgresql) -> Iterator[Fault]:
         if known and value.lower() not in known:
             near = difflib.get_close_matches(value.lower(), known, n=1, cutoff=0.8)
             cure = f"did you mean {known[near[0]]}?" if near else "look at the view pg_timezone_names"
-            problem = "is probably no time zone, and PostgreSQL would not start"
+            problem = "is probably not a time zone, and PostgreSQL would not start"
             yield Fault(f"spec.postgresql.parameters.{name}", problem, cure, shown(value))

@@ -33,7 +33,7 @@ class _Loader(SafeLoader):
     """Resolves and constructs scalars as described above."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
-        """With keys as text."""
+        """Construct a mapping whose keys are strings."""
         return {_key(key, node): value for key, value in super().construct_mapping(node, deep).items()}
 
 

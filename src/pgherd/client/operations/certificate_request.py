@@ -1,8 +1,8 @@
-"""A PKCS #10 request with a text as its subject, signed with a key that is thrown away.
+"""Builds a PKCS #10 request with a given subject, signed with a throwaway key.
 
-``pgherd login`` needs one because Kubernetes says who asks only in a ``CertificateSigningRequest``, and accepts none
-whose signature is wrong. No certificate is ever made from it, so the key protects nothing. That is why some lines of
-arithmetic are enough here, without a library: RFC 2986 (the request), SEC 1 (the curve), FIPS 186-4 (ECDSA, P-256).
+``pgherd login`` needs one because Kubernetes records the requesting user only in a ``CertificateSigningRequest``, and
+rejects invalid signatures. No certificate is ever issued, so the key protects nothing. That is why plain arithmetic is
+enough here, without a library: RFC 2986 (the request), SEC 1 (the curve), FIPS 186-4 (ECDSA, P-256).
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def _integer(number: int) -> bytes:
 
 
 def _tagged(tag: int, content: bytes) -> bytes:
-    """DER: the length is one byte, or the number of its bytes and then these."""
+    """Encode a DER value, with its length in short or long form."""
     length = len(content)
     if length < 128:
         return bytes((tag, length)) + content

@@ -1,4 +1,4 @@
-"""Asking for a login of one's own: for the command line and the console alike."""
+"""Requests a personal database login from the operator."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ WITHIN = 60.0
 
 @dataclass(frozen=True)
 class GivenLogin:
-    """``role`` logs in with ``password``; ``message`` says until when, and why with these rights."""
+    """A granted login. ``message`` states its expiry and the reason for its privileges."""
 
     role: str
     password: Secret
@@ -32,9 +32,9 @@ class GivenLogin:
 
 
 async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
-    """Draw a password, send its verifier, and wait for the answer. The password stays here.
+    """Generate a password, send only its verifier, and wait for the operator's answer.
 
-    Raises PgherdError with the operator's reason when it says no, and when nobody answers.
+    Raises PgherdError if the request is denied or times out.
     """
     password = draw_password()
     verifier = await make_verifier("", password, SCRAM)
@@ -54,8 +54,8 @@ async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
         made = await kube.create(LOGIN_REQUESTS, request)
         answered = await _answer(kube, made, within)
     except Forbidden as refusal:
-        cure = "ask for the right to create and get certificatesigningrequests, and to create postgresqls/login"
-        raise PgherdError(f"{refusal}. Cure: {cure}") from None
+        cure = "ask for permission to create and get certificatesigningrequests, and to create postgresqls/login"
+        raise PgherdError(f"{refusal}. To fix: {cure}") from None
     verdict = next(iter(answered.status.conditions))
     if verdict.type != "Approved":
         raise PgherdError(f"no login for {answered.spec.username}: {verdict.message}")
@@ -69,4 +69,4 @@ async def _answer(kube: Kube, request: LoginRequest, within: float) -> LoginRequ
         if present.is_answered:
             return present
         await asyncio.sleep(LOOK)
-    raise PgherdError(f"no operator has answered {ref} within {within:.0f} s. Cure: pgherd doctor")
+    raise PgherdError(f"no operator has answered {ref} within {within:.0f} s. To fix: pgherd doctor")

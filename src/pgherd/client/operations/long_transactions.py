@@ -1,4 +1,4 @@
-"""Transactions that will not have ended by themselves when the primary changes, so that they are cut off."""
+"""Finds long transactions that a change of primary would abort."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pgherd.client.views.members import Members
 from pgherd.errors import PgherdError
 from pgherd.forecast.durations import in_words
 
-# Clients of a pooler get five seconds to end theirs; whoever takes twice as long is not about to.
+# Pooler clients get five seconds to finish. A transaction twice that old is unlikely to finish in time.
 QUERY = """
 SELECT json_build_array(pid, extract(epoch FROM clock_timestamp() - xact_start)::int, usename, datname)
 FROM pg_stat_activity
@@ -20,17 +20,17 @@ ORDER BY xact_start LIMIT 20
 
 
 async def long_transactions(session: Session, members: Members) -> list[str]:
-    """A sentence for each, the oldest first; one that says why where nobody can be asked."""
+    """One warning per transaction, oldest first. If the query fails, one warning with the reason."""
     leader = members.leader
     if leader is None:
         return []
     try:
         found = await rows(session, leader.name, members.superuser, QUERY)
     except PgherdError as error:
-        return [f"which transactions are cut off is not known: {error}"]
+        return [f"cannot check for long transactions: {error}"]
     sentences = []
     for row in found:
         pid, seconds, role, database = json.loads(row)
         since = in_words(float(seconds))
-        sentences.append(f"a transaction of {role!r} in {database!r}, open for {since} (pid {pid}), is cut off")
+        sentences.append(f"a transaction of {role!r} in {database!r}, open for {since} (pid {pid}), will be aborted")
     return sentences

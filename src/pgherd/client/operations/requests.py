@@ -1,4 +1,4 @@
-"""Asking for an operation, and following it: for the command line and the console alike (decision 8)."""
+"""Creates and follows ``PostgresOperation`` objects, and approves changes that wait for a maintenance window."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
 from pgherd.plan.windows import OPEN_FOR
 
 BEGINS_WITHIN = 600
-"""Seconds after which a wish of a person that could not begin is given up."""
+"""Seconds after which a requested operation that has not started is abandoned."""
 
 
 def wish(session: Session, cluster: str, action: str, arguments: Mapping[str, str]) -> dict[str, Any]:
-    """The operation as it is created."""
+    """Build the manifest of an operation."""
     return {
         "apiVersion": POSTGRES_OPERATIONS.api_version,
         "kind": POSTGRES_OPERATIONS.kind,
@@ -45,21 +45,21 @@ def as_operation(manifest: Mapping[str, Any]) -> PostgresOperation:
 
 
 async def request(session: Session, cluster: str, manifest: Mapping[str, Any]) -> PostgresOperation:
-    """Create the operation. Raises PgherdError with the way around where the kind is missing or not allowed."""
+    """Create the operation. If the CRD or the permission is missing, raises PgherdError with a workaround."""
     around = f"or use Patroni's own tool in a pod: kubectl exec {cluster}-0 -- patronictl"
     try:
         return await session.kube.create(POSTGRES_OPERATIONS, manifest)
     except ReadOnly:
         raise
     except NotFound as error:
-        raise PgherdError(f"{error}. Cure: pgherd crd | kubectl apply --server-side -f -; {around}") from None
+        raise PgherdError(f"{error}. To fix: pgherd crd | kubectl apply --server-side -f -; {around}") from None
     except Forbidden as error:
-        right = "ask for the right to create postgresoperations.pgherd.io"
-        raise Forbidden(f"{error}. Cure: {right}; {around}", code=error.code) from None
+        right = "ask for permission to create postgresoperations.pgherd.io"
+        raise Forbidden(f"{error}. To fix: {right}; {around}", code=error.code) from None
 
 
 async def progress(session: Session, operation: PostgresOperation) -> AsyncIterator[PostgresOperation]:
-    """The operation each time it is looked at, until it has ended. Raises PgherdError when somebody deletes it."""
+    """Yield the operation's current state until it finishes. Raises PgherdError if it is deleted."""
     ref = POSTGRES_OPERATIONS.at(session.namespace, operation.metadata.name)
     while True:
         present = await session.kube.find(ref)
@@ -71,7 +71,7 @@ async def progress(session: Session, operation: PostgresOperation) -> AsyncItera
 
 
 async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOperation]:
-    """All operations of a cluster, the newest first; none where the kind is missing or may not be read."""
+    """A cluster's operations, newest first. Empty if the CRD or the permission is missing."""
     try:
         objects = await session.kube.list(POSTGRES_OPERATIONS, Selection(session.namespace))
     except (NotFound, Forbidden):
@@ -81,12 +81,12 @@ async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOper
 
 
 def opening() -> dict[str, str]:
-    """The annotation that says "now", good for an hour."""
+    """The annotation that opens a maintenance window for one hour."""
     return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
 
 
 async def go_on(session: Session, seen: Object) -> str:
-    """Write it on a cluster whose manifest is still as it was ``seen``; returns until when it counts."""
+    """Open a maintenance window, if the manifest is still as it was ``seen``. Returns the window's end."""
     annotation = opening()
     ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])
     await change(session.kube, ref, {"metadata": {"annotations": annotation}}, seen)

@@ -1,8 +1,7 @@
-"""The content of a cluster's archive, as the archive itself reports it.
+"""Lists the backups and recovery windows in a cluster's archive.
 
-A program in a member's pod reads the archive: it has the keys, so the user needs none. The program needs no server, so
-it also works while PostgreSQL does not start. If no container runs, a pod is made for it
-(:mod:`pgherd.client.recovery.archive_pod`).
+A program in a member's pod reads the archive, so the user needs no storage credentials. It works while PostgreSQL is
+down. If no container is running, a temporary pod is used (:mod:`pgherd.client.recovery.archive_pod`).
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
 
 STEADY_AFTER = timedelta(minutes=6)
-"""Kubernetes starts a container that always fails at least every five minutes."""
+"""Kubernetes restarts a crash-looping container at least every five minutes."""
 PATIENCE = 300.0
-"""Seconds: an archive may hold a million files."""
+"""Timeout in seconds. An archive may contain a million files."""
 
 
 @dataclass(frozen=True)
 class Window:
-    """Every moment from ``start`` to ``end`` can be restored; the positions say the same as PostgreSQL writes them."""
+    """A range in which every point in time can be restored, with its LSNs in PostgreSQL's notation."""
 
     start: datetime
     end: datetime
@@ -41,8 +40,11 @@ class Window:
 
 @dataclass(frozen=True)
 class ArchiveContent:
-    """``backups``: the facts of each base backup, the oldest first. Between two ``windows`` WAL is missing; None where
-    nobody can say which moments can be restored. ``uid``: for ``spec.clone.uid``."""
+    """Content of an archive.
+
+    ``backups`` are sorted oldest first. WAL is missing between ``windows``, which are None if unknown. ``uid`` is the
+    value for ``spec.clone.uid``.
+    """
 
     backups: Sequence[Mapping[str, Any]]
     windows: Sequence[Window] | None
@@ -50,11 +52,11 @@ class ArchiveContent:
 
 
 class NoProgram(PgherdError):
-    """The pod has no program of ours that reads an archive."""
+    """The pod's image does not include ``pgarchive``."""
 
 
 async def archive_content(session: Session, name: str) -> ArchiveContent:
-    """Read it. Raises PgherdError when there is no archive."""
+    """Read the cluster's archive. Raises PgherdError if it has none."""
     pod = await _reader(session, name)
     if not pod:
         archives = await read_archives(session, name)
@@ -76,7 +78,7 @@ def _content(archive: Mapping[str, Any]) -> ArchiveContent:
 
 
 async def restorable(session: Session, name: str) -> Sequence[Window]:
-    """Only the windows."""
+    """Read only the recovery windows."""
     pod = await _reader(session, name)
     return (
         as_windows(await _ask(session, pod, "window")) if pod else (await archive_content(session, name)).windows or ()
@@ -84,7 +86,7 @@ async def restorable(session: Session, name: str) -> Sequence[Window]:
 
 
 def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
-    """As ``pgarchive window --json`` prints them."""
+    """Parse the output of ``pgarchive window --json``."""
     return tuple(
         Window(
             datetime.fromisoformat(window["start"]),
@@ -97,9 +99,9 @@ def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
 
 
 async def _reader(session: Session, name: str) -> str:
-    """A pod whose container runs, empty if there is none. First a healthy replica: the primary has other work.
+    """Choose a pod with a running container, preferably a healthy replica. Empty if there is none.
 
-    A container that ended a short time ago may end again before it answers, so it does not count.
+    A container that exited recently is skipped, because it may exit again before it answers.
     """
     members = await look(session, name)
     steady = {pod.metadata.name for pod in members.pods if _is_steady(pod)}
@@ -132,7 +134,7 @@ async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
 
 
 async def _ask_walg(session: Session, pod: str, lacking: NoProgram) -> list[dict[str, Any]]:
-    """In a pod of the reference's image. Raises ``lacking`` when it has no WAL-G either."""
+    """List the backups in a Spilo pod. Raises ``lacking`` if WAL-G is missing too."""
     command = Command(walg.LIST, CONTAINER, timeout=PATIENCE, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)

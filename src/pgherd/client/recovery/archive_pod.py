@@ -1,8 +1,7 @@
-"""Reads the archive of a cluster in which no container of PostgreSQL runs, with a pod that lives for some seconds.
+"""Reads the archive with a short-lived pod when no member's container is running.
 
-The pod is like a member in all that leads to the archive: image, account, environment, Secrets. It has none of the
-labels by which services and Patroni find members, and no volume of its own. The user's own rights make it, so these
-have to allow pods; it ends by itself if this program dies.
+The pod has a member's image, service account, environment and Secrets. It has no data volume, and none of the labels by
+which Services and Patroni find members. The user needs permission to create it. It exits by itself if the command dies.
 """
 
 from __future__ import annotations
@@ -22,12 +21,12 @@ from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
 
 PROGRAM = "read-archive"
 ENDS_WITHIN = 300
-"""Seconds: an archive may hold a million files."""
+"""Timeout in seconds. An archive may contain a million files."""
 PAUSE = 0.3
 _OF_ITS_OWN = frozenset({"emptyDir", "secret", "configMap", "projected"})
-"""Kinds of volumes that several pods can have. Credentials of the archive are among them."""
+"""Volume types that a second pod can mount. They include the archive's credentials."""
 _OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION", "PGPASSWORD_SUPERUSER", "PGPASSWORD_STANDBY"})
-"""The archive needs none of them, and the Secrets go with the cluster."""
+"""Variables that the archive does not need. Their Secrets are deleted with the cluster."""
 _PLACEMENT = ("serviceAccountName", "tolerations", "nodeSelector", "imagePullSecrets", "securityContext")
 
 Archive = Mapping[str, Any]
@@ -62,7 +61,7 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
 
 
 def pod_spec(template: Mapping[str, Any], command: Sequence[str]) -> dict[str, Any]:
-    """From the ``spec`` of a member's template."""
+    """Derive the reader's pod spec from a member's."""
     member = next(one for one in template["containers"] if one["name"] == CONTAINER)
     volumes = [_optional(volume) for volume in template.get("volumes") or () if _OF_ITS_OWN & volume.keys()]
     mounted = {volume["name"] for volume in volumes}
@@ -86,14 +85,14 @@ def pod_spec(template: Mapping[str, Any], command: Sequence[str]) -> dict[str, A
 
 
 def _optional(volume: Mapping[str, Any]) -> dict[str, Any]:
-    """The same volume, empty if its object is gone: the Secret with the server's certificate goes with the cluster."""
+    """Mark a volume as optional, because the certificate's Secret is deleted with the cluster."""
     return {
         key: {**value, "optional": True} if key in ("secret", "configMap") else value for key, value in volume.items()
     }
 
 
 async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[str, Any]:
-    """Of the StatefulSet, or else as the operator would make it."""
+    """The StatefulSet's pod spec, or else the one that the operator would generate."""
     if not deleted:
         try:
             statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
@@ -102,20 +101,20 @@ async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[st
         else:
             live: Mapping[str, Any] = statefulset["spec"]["template"]["spec"]
             return live
-    # It reads the configuration and plans, which most commands need not.
+    # Imported late: most commands need neither the configuration nor the planner.
     from pgherd.client.views.preview import NOTHING_CHANGED, Supposition, look_ahead
     from pgherd.desired.pods.statefulset import desired_statefulset
 
     supposed = Supposition(manifest=_any_cluster(session.namespace, name)) if deleted else NOTHING_CHANGED
     context = (await look_ahead(session, name, "", supposed)).planned.context
     if context is None:
-        raise PgherdError(f"the manifest of {name} cannot be used. Cure: pgherd status {name}")
+        raise PgherdError(f"the manifest of {name} cannot be used. To fix: pgherd status {name}")
     made: Mapping[str, Any] = desired_statefulset(context)["spec"]["template"]["spec"]
     return made
 
 
 def _any_cluster(namespace: str, name: str) -> dict[str, Any]:
-    """What all clusters of the operator have in common leads to the archive."""
+    """A minimal manifest. The operator's configuration alone determines the archive's location."""
     return {
         "apiVersion": "acid.zalan.do/v1",
         "kind": POSTGRESQLS.kind,
@@ -130,7 +129,7 @@ def _any_cluster(namespace: str, name: str) -> dict[str, Any]:
 
 
 async def _last_line(session: Session, reader: str) -> str:
-    """Empty for a program that did not start."""
+    """The pod's last log line. Empty if its program did not start."""
     try:
         lines = [line async for line in session.kube.logs(PODS.at(session.namespace, reader), LogOptions())]
     except KubernetesError:
@@ -139,7 +138,7 @@ async def _last_line(session: Session, reader: str) -> str:
 
 
 async def _ended(session: Session, reader: str) -> Pod:
-    """The pod when its program has ended. Raises PgherdError when it does not start, or takes too long."""
+    """Wait for the pod to finish. Raises PgherdError if it cannot start or times out."""
     deadline = asyncio.get_running_loop().time() + ENDS_WITHIN
     while asyncio.get_running_loop().time() < deadline:
         pod = await session.kube.get(PODS.at(session.namespace, reader))

@@ -1,4 +1,4 @@
-"""What a look into the past says about itself: whose past, which moment, until when."""
+"""Describes a temporary clone: its source, point in time and expiry."""
 
 from __future__ import annotations
 
@@ -10,22 +10,24 @@ from pgherd.facts.temporary_clone import UNTIL, expiry_of
 
 
 def moment_of(resource: Object) -> datetime:
-    """The moment that a look shows. Raises PgherdError for a cluster that is none."""
+    """The clone's point in time. Raises PgherdError if the cluster is not a temporary clone."""
     text = at_path(resource, ".spec.clone.timestamp")
     if UNTIL not in (resource["metadata"].get("annotations") or {}) or not text:
-        raise PgherdError(f"{resource['metadata']['name']} is no look into the past. Cure: pgherd look NAME --at TIME")
+        raise PgherdError(
+            f"{resource['metadata']['name']} is not a temporary clone. To fix: pgherd clone NAME --at TIME"
+        )
     return datetime.fromisoformat(text)
 
 
 def told(resource: Object) -> str:
-    """One sentence about a look; empty for every other cluster."""
+    """Describe a temporary clone, to follow its name. Empty for other clusters."""
     until, source = expiry_of(resource["metadata"].get("annotations") or {}), at_path(resource, ".spec.clone") or {}
     if until is None:
         return ""
-    moment = here(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier moment"
-    return f"shows {source.get('cluster', 'a cluster')} at {moment}, and goes at {here(until)}"
+    moment = here(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier time"
+    return f"is a clone of {source.get('cluster', 'a cluster')} at {moment} and expires at {here(until)}"
 
 
 def here(moment: datetime) -> str:
-    """In the time zone of whoever reads it."""
+    """Format a time in the local time zone."""
     return f"{moment.astimezone():%Y-%m-%d %H:%M:%S %Z}"

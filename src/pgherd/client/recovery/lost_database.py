@@ -1,8 +1,8 @@
-"""A whole database of a look into the past, brought back into the living cluster.
+"""Copies a whole database from a temporary clone into the running cluster.
 
-Invariant: nothing that lives is touched, and no half database bears a name that somebody could take for a whole one. It
-is filled under a name that only this run knows, so nothing else can be dropped when it fails, and renamed when it is
-complete: to its own name if that is free, else to one with the moment in it.
+Invariant: existing data is never changed, and an incomplete copy cannot be mistaken for a complete one. The copy is
+loaded under a random name, so the cleanup after a failure cannot drop anything else. When complete, it gets its
+original name if that is free, and otherwise a name with the timestamp.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
 
 _SIZE = "SELECT pg_catalog.to_json(pg_catalog.pg_database_size(oid)) FROM pg_catalog.pg_database WHERE datname = {name}"
-# What the database is as a whole (encoding, owner, settings, privileges), without what is in it, for one connection.
+# Dumps only the database's properties (encoding, owner, settings, privileges), as SQL for a single connection.
 _HEADER = r"""
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -32,13 +32,15 @@ sed '/^\\/d' "$folder/header"
 """
 LONG = 600.0
 LONGEST_BEGINNING = 40
-"""Bytes of a database's name that are kept in a longer one: PostgreSQL cuts names off after 63 bytes, and what is left
-could be the name of the database that lives."""
+"""Bytes of a name to keep before a suffix.
+
+PostgreSQL truncates names to 63 bytes, and a truncated name could be that of the live database.
+"""
 
 
 @dataclass(frozen=True)
 class LostDatabase:
-    """``beside``: its own name is taken by the one that lives, so it comes as ``aside``."""
+    """A database to recover. If ``beside`` is true, its name is taken and it is restored as ``aside``."""
 
     name: str
     aside: str
@@ -47,29 +49,29 @@ class LostDatabase:
 
     @property
     def place(self) -> str:
-        """Its name from now on, unless somebody takes that meanwhile."""
+        """The name that the copy gets, unless it is taken in the meantime."""
         return self.aside if self.beside else self.name
 
 
 def longer(name: str, ending: str) -> str:
-    """A name for another database that begins like this one."""
+    """Append a suffix to a database name, within PostgreSQL's length limit."""
     return name.encode()[:LONGEST_BEGINNING].decode(errors="ignore") + ending
 
 
 async def find_database(look: Server, living: Server, name: str, moment: datetime) -> LostDatabase:
-    """Raises PgherdError when the look lacks it, or it was brought back already."""
+    """Find the database in the clone. Raises PgherdError if it is missing or was already recovered."""
     size = await look.ask(_SIZE.format(name=literal(name)))
     if size is None:
-        raise PgherdError(f"{look.cluster} has no database {name}. Cure: pgherd psql {look.cluster} -- -l lists them")
+        raise PgherdError(f"{look.cluster} has no database {name}. To fix: pgherd psql {look.cluster} -- -l lists them")
     aside = longer(name, f"_then_{moment:%Y%m%d_%H%M%S}")
     if await living.ask(_SIZE.format(name=literal(aside))) is not None:
-        raise PgherdError(f"database {aside} is in {living.cluster} already. Cure: drop it to have it anew")
+        raise PgherdError(f"database {aside} already exists in {living.cluster}. To fix: drop it and run this again")
     beside = await living.ask(_SIZE.format(name=literal(name))) is not None
     return LostDatabase(name, aside, beside, size)
 
 
 async def bring_database(look: Server, living: Server, database: LostDatabase) -> str:
-    """Returns its name from now on. Raises PgherdError, and then there is no new database."""
+    """Copy the database and return its final name. On failure, drops the copy and raises PgherdError."""
     await require_room(living, database.size)
     unfinished = longer(database.name, f"_unfinished_{secrets.token_hex(4)}")
     header = renamed(await _header(look, database.name), database.name, unfinished)
@@ -84,7 +86,7 @@ async def bring_database(look: Server, living: Server, database: LostDatabase) -
 
 
 async def _finished(living: Server, unfinished: str, database: LostDatabase) -> str:
-    """Give it its name. An application may have made a database of that name while this one was filled."""
+    """Give the copy its final name. An application may have taken the original name during the copy."""
     taken = await living.ask(_SIZE.format(name=literal(database.place))) is not None
     name = database.aside if taken else database.place
     await _statement(living, f"ALTER DATABASE {identifier(unfinished)} RENAME TO {identifier(name)}")
@@ -92,7 +94,7 @@ async def _finished(living: Server, unfinished: str, database: LostDatabase) -> 
 
 
 def renamed(header: str, name: str, other: str) -> str:
-    """The statements about a database, for one of another name."""
+    """Rewrite the statements for another database name."""
     written = rf"DATABASE (?:{re.escape(identifier(name))}|{re.escape(name)})(?=[ ;])"
     return re.sub(written, lambda _: f"DATABASE {identifier(other)}", header)
 
@@ -106,7 +108,7 @@ async def _header(look: Server, name: str) -> str:
 
 
 async def _run(living: Server, text: str) -> None:
-    """Statements that want no transaction around them."""
+    """Run statements outside a transaction block."""
     argv = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", living.user]
     argv += ["-d", conninfo(living.database), "-f", "-"]
     command = Command(argv, CONTAINER, text.encode(), timeout=LONG)

@@ -1,12 +1,12 @@
-"""One table of a look into the past, brought back into the living cluster.
+"""Copies one table from a temporary clone into the running cluster.
 
-Invariant: nothing that lives is touched. Where the table is gone it comes back to its place, with owner, privileges,
-indexes, sequences and triggers, and with the foreign keys from and to it, which are checked without stopping writers.
-Where a table of its name lives, it comes beside it, into a schema named for the moment; there it has neither foreign
-keys nor triggers, and is no partition, because with them a copy would take part in what the application does.
+Invariant: existing data is never changed. A dropped table returns to its schema with its owner, privileges, indexes,
+sequences, triggers, and foreign keys in both directions. The keys are validated without blocking writers. If the name
+is taken, the copy goes into a schema named after the timestamp. There it has no foreign keys or triggers and is not
+attached as a partition, so it cannot affect the application.
 
-pg_dump names a table by its schema, so the look moves its own table into a schema of that name first, and back
-afterwards. A run that died in between is found out by where the table is.
+pg_dump writes schema-qualified names, so the table is first moved to that schema in the clone, and moved back
+afterwards. The table's location reveals a run that died in between.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from pgherd.client.queries import conninfo
 from pgherd.client.recovery.transfer import PATIENCE, Server, copy, identifier, literal, require_room
 from pgherd.errors import PgherdError
 
-# What a table takes along beside its partitions: (name, kind) of links that other tables may have lost with it.
+# The table, its partitions, and the dependent objects that may have been dropped with it.
 _TABLE = """
 SELECT pg_catalog.json_build_object(
   'schema', n.nspname, 'name', c.relname, 'kind', c.relkind,
@@ -55,7 +55,7 @@ _PARTS = (
     "WITH parts(p) AS (SELECT {oid}::pg_catalog.oid"
     " UNION SELECT relid::pg_catalog.oid FROM pg_catalog.pg_partition_tree({oid}::pg_catalog.regclass))"
 )
-# As parse_ident reads it: in lower case without quotes.
+# parse_ident folds unquoted names to lower case.
 _NAMED_SO = """
 SELECT pg_catalog.json_agg(pg_catalog.format('%I.%I', n.nspname, c.relname) ORDER BY n.nspname)
 FROM pg_catalog.parse_ident({name}) AS given, pg_catalog.pg_class c
@@ -66,7 +66,7 @@ WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname !~ '^(pg_|information
 _EXISTS = "SELECT pg_catalog.to_json(pg_catalog.to_regclass({name}) IS NOT NULL)"
 _HAS_SCHEMA = "SELECT pg_catalog.to_json(pg_catalog.to_regnamespace({name}) IS NOT NULL)"
 
-# Definition, data, then indexes and constraints, without what is left out.
+# Dumps the definition, the data, then indexes and constraints, except for the excluded object types.
 _DUMP = """
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -86,13 +86,13 @@ section post-data "$@"
 """
 _LINKS = "FK CONSTRAINT"
 _SIGNS, _ESCAPED = r"[][.{}()*+?^$|\\]", r"\\\g<0>"
-"""Signs of a name that mean something to ``grep -E``."""
+"""Characters that are special to ``grep -E``, and their escape."""
 _OF_A_COPY = f"{_LINKS}|TRIGGER|STATISTICS"
 
 
 @dataclass(frozen=True)
 class LostTable:
-    """A table as the look has it. ``facts`` as the catalogue says it; ``place`` is the schema that it comes into."""
+    """A table in the clone. ``facts`` come from the catalog, and ``place`` is the target schema."""
 
     facts: dict[str, Any]
     place: str
@@ -100,12 +100,12 @@ class LostTable:
 
     @property
     def origin(self) -> str:
-        """Its name in the past."""
+        """The table's original name."""
         return f"{self.facts['schema']}.{self.facts['name']}"
 
     @property
     def name(self) -> str:
-        """Its name from now on."""
+        """The table's name after recovery."""
         return f"{self.place}.{self.facts['name']}"
 
     @property
@@ -115,8 +115,11 @@ class LostTable:
 
 @dataclass(frozen=True)
 class BroughtTable:
-    """``links`` are statements that the living cluster refused, each with its words; ``views`` used the table then,
-    ``publications`` sent it to subscribers."""
+    """Result of a recovery.
+
+    ``links`` are failed statements with their errors. ``views`` and ``publications`` depended on the table and are not
+    recovered.
+    """
 
     size: int
     links: tuple[tuple[str, str], ...] = ()
@@ -125,19 +128,19 @@ class BroughtTable:
 
 
 def schema_of(moment: datetime) -> str:
-    """Where tables come that are still there."""
+    """The schema for recovered tables whose name is taken."""
     return f"then_{moment:%Y%m%d_%H%M%S}"
 
 
 async def _databases(look: Server) -> list[str]:
-    """The others."""
+    """Names of the clone's other databases."""
     query = """SELECT pg_catalog.json_agg(datname ORDER BY datname) FROM pg_catalog.pg_database
       WHERE datallowconn AND NOT datistemplate AND datname <> pg_catalog.current_database()"""
     return await look.ask(query) or []
 
 
 async def find_table(look: Server, living: Server, text: str, moment: datetime) -> LostTable:
-    """``text``: as one writes it in SQL. Raises PgherdError when the look lacks it, or it was brought back already."""
+    """Find a table by its SQL name. Raises PgherdError if the clone lacks it or it was already recovered."""
     aside = schema_of(moment)
     facts = await _facts(look, text)
     if facts is None:
@@ -146,7 +149,7 @@ async def find_table(look: Server, living: Server, text: str, moment: datetime) 
             cure = (
                 await _elsewhere(look, text) or f"pgherd psql {look.cluster} -d {look.database} -c '\\dt *.*' lists all"
             )
-            raise PgherdError(f"{look.cluster} has no table {text} in database {look.database}. Cure: {cure}")
+            raise PgherdError(f"{look.cluster} has no table {text} in database {look.database}. To fix: {cure}")
     if facts["schema"] == aside:  # an earlier run died
         home = text.rpartition(".")[0].strip('"') or "public"
         await look.run(*_moves(facts["parts"], home))
@@ -154,12 +157,14 @@ async def find_table(look: Server, living: Server, text: str, moment: datetime) 
         assert facts is not None
     beside = await living.ask(_EXISTS.format(name=literal(identifier(facts["schema"], facts["name"]))))
     if beside and await living.ask(_EXISTS.format(name=literal(identifier(aside, facts["name"])))):
-        raise PgherdError(f"{aside}.{facts['name']} is in {living.cluster} already. Cure: drop it to have it anew")
+        raise PgherdError(
+            f"{aside}.{facts['name']} already exists in {living.cluster}. To fix: drop it and run this again"
+        )
     return LostTable(facts, aside if beside else facts["schema"], beside)
 
 
 async def _elsewhere(look: Server, text: str) -> str:
-    """The options that name tables of this name in other schemas, then in other databases; empty if there are none."""
+    """Suggest options for tables of this name in other schemas or databases. Empty if there are none."""
     for database in (look.database, *await _databases(look)):
         there = look.of(database)
         if found := await there.ask(_NAMED_SO.format(name=literal(text))):
@@ -169,7 +174,7 @@ async def _elsewhere(look: Server, text: str) -> str:
 
 
 async def bring_table(look: Server, living: Server, table: LostTable) -> BroughtTable:
-    """Raises PgherdError, and then nothing was changed."""
+    """Copy the table. If the copy fails, raises PgherdError and changes nothing."""
     await require_room(living, table.size)
     if not table.beside:
         size = await _copy(look, living, table, table.facts["parts"], _LINKS)
@@ -184,7 +189,7 @@ async def bring_table(look: Server, living: Server, table: LostTable) -> Brought
 
 
 async def _facts(server: Server, text: str) -> dict[str, Any] | None:
-    """With the usual search path, as whoever typed the name has it."""
+    """Read the table's catalog data. The name is resolved with the default search path, as the user expects."""
     find = f"SELECT pg_catalog.to_json(pg_catalog.to_regclass({literal(text)})::pg_catalog.oid::pg_catalog.int8)"
     oid = await server.ask(f"RESET search_path; {find}")
     if oid is None:
@@ -204,7 +209,7 @@ async def _copy(look: Server, living: Server, table: LostTable, parts: Sequence[
 
 
 def _attachments(table: LostTable) -> str:
-    """Of a partition, what pg_dump would begin with: to attach it, where only indexes that it still lacks could be."""
+    """Pattern that excludes a partition's ATTACH statements, which pg_dump runs before the indexes exist."""
     if not table.facts["parent"]:
         return ""
     names = [table.facts["name"], *(table.facts["attached"] or ())]
@@ -213,7 +218,7 @@ def _attachments(table: LostTable) -> str:
 
 
 def _attach(table: LostTable) -> str:
-    """A partition that is whole goes back to its place in the table that lives."""
+    """The statement that attaches a complete partition to its parent again."""
     if table.beside or not table.facts["parent"]:
         return ""
     partition = identifier(table.place, table.facts["name"])
@@ -221,9 +226,9 @@ def _attach(table: LostTable) -> str:
 
 
 async def _link(living: Server, table: LostTable) -> tuple[tuple[str, str], ...]:
-    """What pg_dump leaves out, and foreign keys, each for itself: what they point to may have gone, too.
+    """Create extended statistics and foreign keys one by one, because referenced objects may be missing too.
 
-    Returns the statements that were refused.
+    Returns the statements that failed.
     """
     refused = []
     for statement in table.facts["statistics"] or ():

@@ -1,7 +1,7 @@
-"""The last minutes of a cluster, which no archive has yet.
+"""Archives the latest WAL before a restore to a recent time.
 
-A file of WAL reaches the archive when it is full, or after ``archive_timeout``. Only the members have what was written
-since. To restore such a moment, the primary has to close its file first. The archive then has it within seconds.
+A WAL segment is archived when it is full or after ``archive_timeout``. Until then only the members have it, so the
+primary must switch segments first. The archive then has the segment within seconds.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from pgherd.client.views.members import look
 SENT_WITHIN = 60.0
 PAUSE = 1.0
 ON_ITS_WAY = timedelta(minutes=2)
-"""A window ends when its last file was stored. What the file has is older than that."""
-# Recovery ends at the first transaction after the moment. While VACUUM writes WAL, there may be none for long.
+"""Safety margin: a window ends when its last segment was stored, but the segment's content is older."""
+# Recovery stops at the first commit after the target. While only VACUUM writes WAL, there may be none for long.
 COMMIT, CLOSE = "SELECT txid_current()", "SELECT pg_switch_wal()"
 
 
 async def restorable_with(session: Session, name: str, moment: datetime) -> Sequence[Window]:
-    """What can be restored, after the archive has got the WAL of ``moment``, if there is a primary that can send it."""
+    """Return the recovery windows, after a healthy primary has archived the WAL up to the target time."""
     windows = await restorable(session, name)
     if not windows or not windows[-1].end - ON_ITS_WAY < moment <= datetime.now(UTC):
         return windows
@@ -41,7 +41,7 @@ async def restorable_with(session: Session, name: str, moment: datetime) -> Sequ
 
 
 def reaches(window: Window, moment: datetime, position: str) -> bool:
-    """True if the archive has all WAL up to this position, which was written after the moment."""
+    """True if the archive has all WAL up to this position, which was written after the target time."""
     return window.end >= moment and (not window.end_lsn or _number(window.end_lsn) >= _number(position))
 
 

@@ -1,6 +1,6 @@
-"""A moment of a cluster as a new cluster beside it: for the command line and the console alike.
+"""Builds the manifest that restores a point in time into a new cluster.
 
-The manifest that is made is an ordinary one with ``spec.clone``. The cluster itself stays as it is.
+It is an ordinary manifest with ``spec.clone``. The source cluster is not changed.
 """
 
 from __future__ import annotations
@@ -19,14 +19,16 @@ NOT_TAKEN_ALONG = (
     "clone", "standby", "streams", "enableLogicalBackup", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
 )  # fmt: skip
-"""What belongs to the life of the source. With its annotations another cluster would get its DNS names, and a part of
-its clients; with its streams, events would be published twice."""
+"""Fields that only the source may have.
+
+Its annotations would give the copy its DNS names and some of its clients. Its streams would publish events twice.
+"""
 NOT_FROM_OUTSIDE = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
-"""Without the source's annotations a load balancer may be one that everybody reaches."""
+"""Disabled in the copy: without the source's annotations, a load balancer might be public."""
 
 
 def beside(source: Object, name: str) -> dict[str, Any]:
-    """The manifest of a cluster with one member that asks for the same, and takes no part in the source's life."""
+    """The manifest of an independent single-member cluster with the source's settings."""
     kept = {key: value for key, value in source["spec"].items() if key not in NOT_TAKEN_ALONG}
     return {
         "apiVersion": source["apiVersion"],
@@ -39,7 +41,7 @@ def beside(source: Object, name: str) -> dict[str, Any]:
 def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
     """The source without the parameters that keep its PostgreSQL from starting, and their names.
 
-    ``reason``: what PostgreSQL says. It quotes the name of a parameter, or a part of its value such as a library.
+    ``reason`` is PostgreSQL's error. It quotes a parameter's name, or part of its value such as a library.
     """
     server, quoted = source["spec"]["postgresql"], set(re.findall(r'"([^"]+)"', reason))
     parameters = server.get("parameters") or {}
@@ -51,15 +53,17 @@ def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
 
 
 def at_moment(source: Object, moment: datetime, name: str) -> dict[str, Any]:
-    """The same, and it begins with the data of ``source`` at that moment."""
+    """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
     clone = {"cluster": source["metadata"]["name"], "uid": source["metadata"]["uid"], "timestamp": moment.isoformat()}
     manifest = beside(source, name)
     return {**manifest, "spec": {**manifest["spec"], "clone": clone}}
 
 
 def with_archived_version(source: Object, content: ArchiveContent) -> Object:
-    """The source with the version of its data, where its manifest names an older one: that has no effect on a cluster
-    that runs, and an older PostgreSQL could not read the archive."""
+    """Raise the manifest's version to that of the backups, if it is lower.
+
+    A running cluster ignores a lower version, but an older PostgreSQL could not read the archive.
+    """
     data = max((int(backup.get("serverVersion") or 0) // 10000 for backup in content.backups), default=0)
     server = source["spec"]["postgresql"]
     if data <= int(server["version"]):
@@ -68,22 +72,24 @@ def with_archived_version(source: Object, content: ArchiveContent) -> Object:
 
 
 def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
-    """The windows of a cluster that lives and archives: the members have what its archive lacks
-    (:mod:`pgherd.client.recovery.newest_wal`)."""
+    """Extend the last window to now.
+
+    The members of a running cluster have the WAL that is not archived yet (:mod:`pgherd.client.recovery.newest_wal`).
+    """
     return (*windows[:-1], replace(windows[-1], end=max(windows[-1].end, now))) if windows else ()
 
 
 def require(moment: datetime, windows: Sequence[Window]) -> None:
-    """Raises PgherdError when no window holds the moment, with the nearest one that can be restored."""
+    """Raise PgherdError with the nearest restorable time if no window covers the target."""
     if not windows:
-        raise PgherdError("nothing can be restored yet: there is no base backup. Cure: pgherd backup")
+        raise PgherdError("nothing can be restored yet: there is no base backup. To fix: pgherd backup")
     if any(window.start <= moment <= window.end for window in windows):
         return
     edges = [edge for window in windows for edge in (window.start, window.end)]
     nearest = min(edges, key=lambda edge: abs(edge - moment)).astimezone(UTC)
-    cure = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest moment"
+    cure = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest restorable time"
     if moment > windows[-1].end:
-        reason = "nothing is known of so late a moment"
+        reason = "that is after the last archived WAL"
     else:
-        reason = "no backup reaches so far back" if moment < windows[0].start else "the archive has a gap there"
-    raise PgherdError(f"{moment.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. Cure: {cure}")
+        reason = "that is before the oldest backup" if moment < windows[0].start else "the archive has a gap there"
+    raise PgherdError(f"{moment.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. To fix: {cure}")

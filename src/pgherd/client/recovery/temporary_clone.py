@@ -1,7 +1,7 @@
-"""A look into the past as a manifest, and what it takes: for the command line and the console alike.
+"""Builds the manifest of a temporary clone and estimates the cost of restoring it.
 
-It is an ordinary cluster of one member with ``spec.clone``. An annotation says when it goes
-(:mod:`pgherd.facts.temporary_clone`), its sessions only read unless they say otherwise, and nothing of it is archived.
+The clone is an ordinary single-member cluster with ``spec.clone``. An annotation sets its expiry, its sessions are
+read-only by default, and it does not archive.
 """
 
 from __future__ import annotations
@@ -20,33 +20,32 @@ from pgherd.facts.temporary_clone import UNTIL
 USUAL = timedelta(hours=2)
 LEFT_BEHIND = frozenset(
     {
-        # Roles and databases are those of the moment.
+        # Roles and databases come from the restored data.
         "databases", "grants", "preparedDatabases", "removal", "streams", "users", "usersIgnoringSecretRotation",
         "usersWithInPlaceSecretRotation", "usersWithSecretRotation",
-        # Who reaches it, and how.
+        # Client access.
         "allowedSourceRanges", "connectionPooler", "enableConnectionPooler", "enableMasterLoadBalancer",
         "enableMasterNodePort", "enableMasterPoolerLoadBalancer", "enableMasterPoolerNodePort",
         "enableReplicaConnectionPooler", "enableReplicaLoadBalancer", "enableReplicaNodePort",
         "enableReplicaPoolerLoadBalancer", "enableReplicaPoolerNodePort", "enableServerCertificate", "masterNodePort",
         "masterPoolerNodePort", "masterServiceAnnotations", "replicaLoadBalancer", "replicaNodePort",
         "replicaPoolerNodePort", "replicaServiceAnnotations", "serviceAnnotations", "useLoadBalancer",
-        # A long life with several members.
+        # Features of long-lived clusters with several members.
         "enableBackupProof", "enableLogicalBackup", "fastFailover", "hibernated", "livenessProbe",
         "logicalBackupRetention", "logicalBackupSchedule", "maintenanceWindows", "patroni", "sidecars", "standby",
         "topologySpreadConstraints",
     }
 )  # fmt: skip
-"""Fields that neither the data nor the start of a pod need. All others are copied, so that a new field is, too."""
+"""Fields that neither the data nor the pod needs. All others are copied, including fields added in the future."""
 READ_ONLY = "default_transaction_read_only"
 NOT_ARCHIVED = {"name": "PGHERD_ARCHIVE", "value": "false"}
 SWITCHED_OFF = ("enableBackupProof", "enableMasterLoadBalancer", "enableReplicaLoadBalancer")
-"""What the operator's configuration may have on for all clusters."""
+"""Features to disable explicitly, because the operator's configuration may enable them for all clusters."""
 
 
 @dataclass(frozen=True)
 class Effort:
-    """What is read to get to a moment. ``seconds``: how long it took to restore and read the same backup, if that was
-    ever done."""
+    """Cost of a restore. ``seconds`` is the duration of the backup's test restore, if there was one."""
 
     stored: int
     data: int
@@ -55,12 +54,12 @@ class Effort:
 
 
 def usual_name(cluster: str) -> str:
-    """Of the look at a cluster's past."""
+    """Default name of a cluster's temporary clone."""
     return name_of_copy(cluster, "-look")
 
 
 def look_at(source: Object, moment: datetime, name: str, until: datetime) -> dict[str, Any]:
-    """The manifest. ``until``: when it goes."""
+    """Build the manifest of a clone that expires at ``until``."""
     manifest = at_moment(source, moment, name)
     manifest["metadata"]["annotations"] = {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
     spec = {key: value for key, value in manifest["spec"].items() if key not in LEFT_BEHIND}
@@ -74,7 +73,7 @@ def look_at(source: Object, moment: datetime, name: str, until: datetime) -> dic
 
 
 def effort(content: ArchiveContent, moment: datetime) -> Effort | None:
-    """None when no backup leads to the moment."""
+    """Estimate the cost of a restore. None if no backup precedes the target time."""
     by_name = {backup["name"]: backup for backup in content.backups}
     before = [backup for backup in content.backups if datetime.fromisoformat(backup["finished"]) <= moment]
     if not before:

@@ -1,4 +1,4 @@
-"""A moment that a person typed."""
+"""Parses a point in time entered by a user."""
 
 from __future__ import annotations
 
@@ -9,12 +9,11 @@ from pgherd.errors import PgherdError
 
 
 def read_time(text: str, now: datetime | None = None) -> datetime:
-    """A date with time, or a time of today, maybe with the name of a zone after it; without one it is that of ``now``,
-    by default this machine's.
+    """Parse a date and time, or a time of today, optionally followed by a zone name.
 
-    Raises PgherdError when it is neither.
+    The default zone is that of ``now``, or else the local one. Raises PgherdError for invalid input.
     """
-    now = now or datetime.now()  # noqa: DTZ005 - with an offset, which counts for half of the year only
+    now = now or datetime.now()  # noqa: DTZ005 - a fixed offset would be wrong across daylight saving changes
     clock, zone = _with_zone(text.strip(), now)
     try:
         today = now.astimezone(zone).date()
@@ -22,14 +21,14 @@ def read_time(text: str, now: datetime | None = None) -> datetime:
         moment = moment or datetime.fromisoformat(clock)
     except ValueError:
         cure = "write 14:05 or 2026-12-31T14:05, with +01:00, Z or Europe/Berlin"
-        raise PgherdError(f"{text!r} is no time. Cure: {cure}") from None
+        raise PgherdError(f"{text!r} is not a valid time. To fix: {cure}") from None
     if moment.tzinfo:
         return moment
     return moment.replace(tzinfo=zone) if zone else moment.astimezone()
 
 
 def _with_zone(text: str, now: datetime) -> tuple[str, tzinfo | None]:
-    """(the rest, the zone that the last word names). A wrong name leaves a text that is no time."""
+    """Split off a trailing zone name. An unknown name stays in the text, which then fails to parse."""
     clock, _, name = text.rpartition(" ")
     if clock and name[:1].isalpha():
         try:

@@ -1,7 +1,7 @@
-"""From the server of one cluster into that of another: pg_dump there, psql here, in one transaction.
+"""Pipes pg_dump from one cluster into psql in another, in one transaction.
 
-Both run in pods, through the socket that trusts everybody there, so no password is needed and no rule of ``pg_hba``
-stands in the way. What goes over passes this program, which keeps none of it.
+Both run in pods and use the trusted local socket, so no password or ``pg_hba`` rule is needed. The data streams through
+this process and is not stored.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
 
 PATIENCE = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
-"""Whoever waits for a lock on a table keeps everybody else from it."""
+"""Lock waits are limited, because a waiting lock request blocks other users of the table."""
 LONG = 24 * 3600.0
-"""Seconds: a foreign key of a large table is checked row by row."""
+"""Timeout in seconds. Validating a foreign key scans the whole table."""
 SPARE = 1.2
-"""Room that new data need, as a share of their size: they go through the WAL, too."""
+"""Disk space needed, relative to the size of the data, which also passes through the WAL."""
 
 
 _PLACE = """SELECT pg_catalog.json_build_array(
   (pg_catalog.current_setting('server_version_num')::int / 10000)::text,
   pg_catalog.split_part(pg_catalog.current_setting('unix_socket_directories'), ',', 1),
   pg_catalog.current_setting('port'))"""
-# A pod may have several versions. What a newer pg_dump writes, an older server does not take.
+# A pod may have several versions, and an older server rejects the output of a newer pg_dump.
 _OWN_PROGRAMS = """set -e
 programs="$PGHERD_POD_ROOT/usr/lib/postgresql/$1/bin"
 if [ -x "$programs/pg_dump" ]; then PATH="$programs:$PATH"; fi
@@ -54,7 +54,7 @@ class Server:
         return replace(self, database=database)
 
     async def script(self, text: str, *arguments: str) -> list[str]:
-        """A shell script for the pod, with the programs of the server's own version, which find it by themselves."""
+        """Wrap a shell script so that it uses the programs and connection settings of this server."""
         place: list[str] = await self.ask(_PLACE)
         return ["sh", "-c", _OWN_PROGRAMS + text, "copy", *place, self.user, *arguments]
 
@@ -64,21 +64,23 @@ class Server:
         return json.loads(found[0]) if found else None
 
     async def run(self, *statements: str) -> None:
-        """All of them or none, also where sessions only read. Raises PgherdError with the server's words."""
+        """Run the statements in one read-write transaction. Raises PgherdError with the server's message."""
         text = "; ".join(("BEGIN READ WRITE", PATIENCE, *statements, "COMMIT"))
         await rows(self.session, self.pod, self.user, text, self.database, LONG)
 
 
 async def server(session: Session, cluster: str, database: str) -> Server:
-    """Raises PgherdError when the cluster has no primary now."""
+    """Find the cluster's primary. Raises PgherdError if it has none."""
     members = await look(session, cluster)
     if members.leader is None:
-        raise PgherdError(f"postgresql {session.namespace}/{cluster} has no primary now. Cure: pgherd status {cluster}")
+        raise PgherdError(
+            f"postgresql {session.namespace}/{cluster} has no primary now. To fix: pgherd status {cluster}"
+        )
     return Server(session, cluster, members.leader.name, members.superuser, database)
 
 
 async def require_room(target: Server, size: int) -> None:
-    """Raises PgherdError when the data would fill the volume of the cluster that lives."""
+    """Raise PgherdError if the data would fill the target's volume."""
     folder = await target.ask("SELECT to_json(pg_catalog.current_setting('data_directory'))")
     command = Command(["df", "-Pk", folder], CONTAINER)
     done = await execute(target.session.kube, PODS.at(target.session.namespace, target.pod), command)
@@ -86,16 +88,16 @@ async def require_room(target: Server, size: int) -> None:
     free = int(words[3]) * 1024 if len(words) > 3 and words[3].isdigit() else None
     if free is not None and free < size * SPARE:
         raise PgherdError(
-            f"the volume of {target.pod} has {readable(free)} left, and {readable(size)} would come: it needs "
-            f"{readable(int(size * SPARE))}. Cure: pgherd set {target.cluster} volume.size=…"
+            f"the volume of {target.pod} has {readable(free)} free, but copying {readable(size)} needs "
+            f"{readable(int(size * SPARE))}. To fix: pgherd set {target.cluster} volume.size=…"
         )
 
 
 async def copy(source: Server, target: Server, dump: Sequence[str], first: str = "", last: str = "") -> int:
-    """What ``dump`` prints in the pod of ``source``, run by psql as one transaction. Returns its size in bytes.
+    """Run the output of ``dump`` on the target in one transaction, and return its size in bytes.
 
-    ``first`` and ``last`` are statements around it. Raises PgherdError with the words of the program that failed;
-    nothing was changed then.
+    ``first`` and ``last`` are statements to run around it. On failure, nothing is changed and PgherdError carries the
+    program's message.
     """
     place = PODS.at(source.session.namespace, source.pod)
     psql = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", target.user]
@@ -117,11 +119,11 @@ async def copy(source: Server, target: Server, dump: Sequence[str], first: str =
 
 
 def literal(text: str) -> str:
-    """As a constant in SQL."""
+    """Quote a string as an SQL literal."""
     escaped = text.replace("\\", "\\\\").replace("'", "''")
     return f" E'{escaped}'" if "\\" in text else f"'{escaped}'"
 
 
 def identifier(*names: str) -> str:
-    """As a name in SQL, and in pg_dump's patterns, where quotes switch their wildcards off."""
+    """Quote a name for SQL. In pg_dump's patterns, the quotes also disable wildcards."""
     return ".".join('"' + name.replace('"', '""') + '"' for name in names)

@@ -1,6 +1,6 @@
-"""Base backups as WAL-G lists them, in pods of the reference's image.
+"""Parses WAL-G's backup list from Spilo pods.
 
-It says nothing of the WAL between them, so which moments can be restored is not known.
+The list says nothing about WAL, so the recovery windows are unknown.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ LIST = ("envdir", "/run/etc/wal-e.d/env", "wal-g", "backup-list", "--detail", "-
 
 
 def backups(answer: bytes) -> list[dict[str, Any]]:
-    """The same facts as ``pgarchive list --json`` has of each, the oldest first. Raises ValueError, KeyError.
+    """Convert the list to the format of ``pgarchive list --json``, oldest first. Raises ValueError or KeyError.
 
     Without a backup WAL-G prints no list.
     """
@@ -29,7 +29,7 @@ def _described(entry: Mapping[str, Any]) -> dict[str, Any]:
         "startLsn": _position(entry["start_lsn"]),
         "finishLsn": _position(entry["finish_lsn"]),
         "timeline": int(name.removeprefix("base_")[:8], 16),
-        # An increment's name ends with the file of WAL at which the backup began that it builds on.
+        # The name of an incremental backup ends with the first WAL segment of its parent.
         "parent": f"base_{name.partition('_D_')[2]}" if "_D_" in name else None,
         "permanent": bool(entry.get("is_permanent")),
         "serverVersion": entry.get("pg_version"),
@@ -40,5 +40,5 @@ def _described(entry: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _position(lsn: int) -> str:
-    """As PostgreSQL writes it."""
+    """Format an LSN in PostgreSQL's notation."""
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"

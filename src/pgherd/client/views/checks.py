@@ -1,4 +1,4 @@
-"""One thing that was looked at, and what came of it."""
+"""The result of one check of ``pgherd doctor``."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True)
 class Check:
-    """``result`` is a fact, ``cure`` what to do when the state is not ok."""
+    """A check's state and finding, and the fix if the state is not ok."""
 
     title: str
     state: CheckState

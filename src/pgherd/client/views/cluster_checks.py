@@ -1,4 +1,4 @@
-"""What the operator needs of a cluster, and whether it is there. Nothing is changed."""
+"""Read-only checks of the operator's requirements on Kubernetes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pgherd.kube.resources import CHILDREN, CUSTOM_RESOURCE_DEFINITIONS, LEASES,
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
-    """API server and definitions. Raises PgherdError when the server does not answer."""
+    """Check the API server's version and the CRDs. Raises PgherdError if the server is unreachable."""
     yield _version(await session.kube.server_version(), session.server)
     for definition in crds():
         yield await _definition(session, definition["metadata"]["name"], fingerprint.intent(released(definition)))
@@ -37,19 +37,19 @@ async def _definition(session: Session, name: str, intent: str) -> Check:
     try:
         definition = await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", name))
     except NotFound:
-        cure = "pgherd run makes it at its start; or: pgherd crd | kubectl apply --server-side -f -"
+        cure = "pgherd run installs it at startup; or: pgherd crd | kubectl apply --server-side -f -"
         return Check(title, CheckState.WARNING, "not installed", cure)
     except KubernetesError as error:
-        return Check(title, CheckState.WARNING, str(error), "ask for the right to get customresourcedefinitions")
+        return Check(title, CheckState.WARNING, str(error), "ask for permission to get customresourcedefinitions")
     if definition.metadata.annotations.get(fingerprint.APPLIED) == intent:
-        return Check(title, CheckState.OK, "as this version has it")
+        return Check(title, CheckState.OK, "up to date")
     return Check(
-        title, CheckState.OK, "there, of another version; pgherd run brings it up to date unless that is switched off"
+        title, CheckState.OK, "another version is installed; pgherd run updates it unless CRD registration is off"
     )
 
 
 def _needed() -> list[Right]:
-    """Rights without which the operator cannot work."""
+    """Permissions that the operator requires."""
     needed = []
     for resource in (POSTGRESQLS, *CHILDREN):
         verbs = ["list", "watch", "patch"] if resource is POSTGRESQLS else ["list", "watch", "patch", "delete"]
@@ -59,7 +59,7 @@ def _needed() -> list[Right]:
 
 
 async def rights(session: Session) -> Check:
-    """Whether this kubeconfig may do what the operator does."""
+    """Check whether this kubeconfig has the operator's permissions."""
     needed = _needed()
     try:
         answers = await asyncio.gather(*(may(session.kube, right) for right in needed))
@@ -67,6 +67,6 @@ async def rights(session: Session) -> Check:
         return Check("rights", CheckState.WARNING, str(error))
     lacking = [str(right) for right, allowed in zip(needed, answers, strict=True) if not allowed]
     if lacking:
-        cure = "these are the rights of this kubeconfig; the operator needs them in its own role"
+        cure = "this checks your kubeconfig; the operator needs these permissions in its own role"
         return Check("rights", CheckState.WARNING, f"may not: {', '.join(lacking)}", cure)
-    return Check("rights", CheckState.OK, "this kubeconfig may do what the operator does")
+    return Check("rights", CheckState.OK, "this kubeconfig has the operator's permissions")

@@ -1,8 +1,8 @@
-"""What all members and poolers of a cluster write, in one order of time.
+"""Merges the logs of a cluster's members and poolers by time.
 
-Patroni and PostgreSQL begin each line with its time, in UTC. A line without one belongs to the line before it, so that
-a statement of several lines stays together. Kubernetes' own timestamps are not asked for: they tell when a line was
-read, and not every server has them.
+Patroni and PostgreSQL start each line with a UTC timestamp. A line without one continues the previous line, so
+multi-line statements stay together. Kubernetes' timestamps are not used: they record when a line was read, and not
+every server provides them.
 """
 
 from __future__ import annotations
@@ -28,14 +28,17 @@ _LEVEL = re.compile(
     r"\b(DEBUG\d?|INFO|NOTICE|LOG|STATEMENT|DETAIL|HINT|CONTEXT|WARNING|ERROR|FATAL|PANIC|CRITICAL)\b:?"
 )
 SCRUBBER = Scrubber(())
-"""PostgreSQL writes statements and connection strings into its log as they came, with the passwords in them."""
+"""PostgreSQL logs statements and connection strings verbatim, including passwords."""
 BEFORE_ALL = datetime.min.replace(tzinfo=UTC)
 BAD = ("ERROR", "FATAL", "PANIC", "CRITICAL")
 
 
 @dataclass(frozen=True)
 class LogLine:
-    """``source``: the pod. ``time``: None when none was written so far. ``text``: without it; of one or more lines."""
+    """A log entry of the pod ``source``.
+
+    ``time`` is None before the first timestamp. ``text`` excludes the timestamp and may span lines.
+    """
 
     source: str
     time: datetime | None
@@ -49,7 +52,7 @@ class LogLine:
 
 
 def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
-    """Lines of one pod; those that continue another one are part of it."""
+    """Parse one pod's log, joining continuation lines."""
     entries: list[LogLine] = []
     for line in lines:
         time, text = _time(line)
@@ -63,7 +66,7 @@ def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
 
 
 def merge(sources: Iterable[Sequence[LogLine]]) -> list[LogLine]:
-    """All in the order of time; what was written in the same moment stays in its source's order."""
+    """Sort entries by time. Entries with equal times keep their order."""
     lines = [line for source in sources for line in source]
     return sorted(lines, key=lambda line: line.time or BEFORE_ALL)
 
@@ -80,7 +83,7 @@ async def sources(session: ReadingSession, cluster: str) -> dict[str, str]:
 
 
 async def last_lines(session: Session, pods: Mapping[str, str], tail: int) -> tuple[list[LogLine], dict[str, str]]:
-    """The last ``tail`` lines of each pod, merged; and pod → why it has none. ``pods`` are those of :func:`sources`."""
+    """The merged last ``tail`` lines of the pods from :func:`sources`, and an error for each unreadable pod."""
     answers = await asyncio.gather(*(_tail(session, pod, pods[pod], tail) for pod in pods), return_exceptions=True)
     silent: dict[str, str] = {}
     read: list[Sequence[LogLine]] = []
@@ -95,7 +98,7 @@ async def last_lines(session: Session, pods: Mapping[str, str], tail: int) -> tu
 
 
 async def follow(session: Session, pods: Mapping[str, str], tail: int = 0) -> AsyncIterator[LogLine]:
-    """New lines of all pods as they come, until the last of them ends. What a pod refuses is a line of its own."""
+    """Stream new lines until all logs end. An error from a pod becomes a warning line."""
     queue: asyncio.Queue[LogLine | None] = asyncio.Queue(maxsize=1000)
 
     async def read(pod: str, container: str) -> None:
@@ -132,9 +135,9 @@ async def _tail(session: Session, pod: str, container: str, tail: int) -> list[L
 
 
 def _time(line: str) -> tuple[datetime | None, str]:
-    """(time, the rest); None and the whole line where it does not begin with a time.
+    """Split a line into timestamp and text. The timestamp is None if it is missing or invalid.
 
-    A line of somebody's statement may begin with ``0000-00-00 00:00:00``, which is none.
+    A line of a logged statement may start with ``0000-00-00 00:00:00``.
     """
     if (match := _BEGINNING.match(line)) is None:
         return None, line

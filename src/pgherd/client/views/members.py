@@ -1,8 +1,8 @@
-"""The members of a cluster as anybody can see them, on any Kubernetes, whichever operator made it.
+"""Reads the members of a cluster, whichever operator created it.
 
-The pods of a cluster are those that its StatefulSet selects, so no operator configuration has to be known. Patroni
-writes what it knows about a member into the annotation ``status`` of its pod (spec instance 2.1): role, state,
-timeline and WAL positions, a few seconds old. Where a pod's own address can be reached, Patroni is asked itself.
+Pods are found through the StatefulSet's selector, so the operator's configuration is not needed. Patroni writes each
+member's role, state, timeline and WAL positions to the pod annotation ``status``, which is a few seconds old (spec
+instance 2.1). If the pods are reachable, Patroni is queried directly.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ from pgherd.patroni.answers import view_of_pods
 from pgherd.patroni.reading import read_cluster, read_member
 
 REACHABLE_WITHIN = 1.5
-"""Seconds to find out whether pods can be reached from here; they often cannot, from outside a cluster."""
+"""Timeout for reaching pods, in seconds. They are often unreachable from outside Kubernetes."""
 
 LEADERS = ("leader", "standby_leader")
 CONTAINER = "postgres"
-"""Of a member's pod, the one with the database."""
+"""Name of the database container."""
 
 
 @dataclass(frozen=True)
 class MemberRow:
-    """One member. ``lag`` in bytes behind the leader; None is what nobody could tell."""
+    """One member. ``lag`` is in bytes behind the leader. None means unknown."""
 
     name: str
     role: str = ""
@@ -44,7 +44,7 @@ class MemberRow:
     timeline: int | None = None
     lag: int | None = None
     position: int | None = None
-    """The last byte of WAL that it has, as it said itself a few seconds ago."""
+    """Its last reported WAL position, a few seconds old."""
     ready: bool = False
     address: str = ""
     node: str = ""
@@ -52,7 +52,7 @@ class MemberRow:
     pending_restart: bool = False
     trouble: str = ""
     copying: str = ""
-    """Which data it copies, and how far it is."""
+    """Source and progress of a running data copy."""
 
     @property
     def leads(self) -> bool:
@@ -60,7 +60,7 @@ class MemberRow:
 
     @property
     def healthy(self) -> bool:
-        """Its PostgreSQL runs, as far as can be seen."""
+        """True if PostgreSQL is running and the pod is ready."""
         return self.state in HEALTHY_STATES and self.ready
 
 
@@ -79,7 +79,7 @@ class Members:
         return next((row for row in self.rows if row.leads), None)
 
     def find(self, member: str) -> MemberRow:
-        """By name or number; raises PgherdError with the names that there are."""
+        """Find a member by name or number. Raises PgherdError that lists the existing members."""
         for row in self.rows:
             if member in (row.name, row.name.rpartition("-")[2]):
                 return row
@@ -90,9 +90,9 @@ NOBODY = Members((), {}, Unknown("the cluster has no StatefulSet"))
 
 
 async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
-    """The members of a cluster in the session's namespace; none when it has no StatefulSet (yet).
+    """Read the members of a cluster. Empty if it has no StatefulSet.
 
-    Without ``ask_patroni`` only what they wrote to their pods counts, which takes no time where pods are out of reach.
+    Without ``ask_patroni``, only the pod annotations are read, which avoids waiting for unreachable pods.
     """
     try:
         statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
@@ -107,13 +107,13 @@ async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) 
 
 
 async def pods_of(session: ReadingSession, name: str, labels: Mapping[str, str]) -> list[Pod]:
-    """The database pods of a cluster, also while there is no StatefulSet any more."""
+    """The database pods of a cluster, even after its StatefulSet is deleted."""
     selection = Selection(session.namespace, ",".join(f"{key}={value}" for key, value in sorted(labels.items())))
     return [pod for pod in await session.kube.list(PODS, selection) if _belongs(pod, name)]
 
 
 async def server_version(members: Members) -> str:
-    """Major version of the data, which the primary knows and the manifest may not; empty where it does not answer."""
+    """The primary's major version, which may differ from the manifest's. Empty if the primary is unreachable."""
     if members.leader is None or not members.leader.address or isinstance(members.view, Unknown):
         return ""
     try:
@@ -141,7 +141,7 @@ def _superuser(statefulset: Mapping[str, Any]) -> str:
 
 
 async def _ask(name: str, pods: Sequence[Pod]) -> PatroniCluster | Unknown:
-    """All pods at once, so that one that is gone costs nothing. An answer counts only if it is this cluster's."""
+    """Query all pods concurrently, so a dead one causes no delay. Answers about other clusters are ignored."""
     addresses = [pod.status.pod_ip for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
     if not addresses:
         return Unknown("no pod runs")
@@ -163,11 +163,11 @@ async def _ask(name: str, pods: Sequence[Pod]) -> PatroniCluster | Unknown:
         for request in requests:
             request.cancel()
         await asyncio.gather(*requests, return_exceptions=True)
-    return Unknown(f"no member of {name} answers at its pod's address with a leader; what the pods say is shown")
+    return Unknown(f"no reachable member of {name} reports a leader; showing the state from pod annotations")
 
 
 def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
-    """``on_pod``: what the member wrote to its pod, which counts where Patroni's answer does not name the member."""
+    """Build a member's row. ``on_pod``, from the annotation, is used if Patroni does not list the member."""
     member = instance.member or (on_pod if instance.running else None)
     row = MemberRow(
         name=instance.name,
@@ -198,7 +198,7 @@ def _number(value: int | Unknown) -> int | None:
 
 
 def readable(size: int | None) -> str:
-    """Bytes for a person."""
+    """Format a number of bytes with a binary unit."""
     if size is None:
         return "-"
     amount = float(size)
@@ -213,7 +213,7 @@ ANNOTATION = "config"
 
 
 async def dynamic_configuration(session: ReadingSession, cluster: str) -> Mapping[str, Any] | Unknown:
-    """Of the ConfigMap or Endpoints ``<cluster>-config``, whichever this cluster keeps its state in."""
+    """Read Patroni's dynamic configuration from the ConfigMap or Endpoints ``<cluster>-config``."""
     reason = "Patroni has not written its configuration yet"
     kinds: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
     for kind in kinds:

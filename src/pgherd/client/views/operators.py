@@ -1,4 +1,4 @@
-"""What operators say about themselves: by their Leases, and where one can reach them by their HTTP API."""
+"""Reads the state of operators from their Leases and, if reachable, their HTTP API."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import LEASES
 
 WITHIN = 3.0
-"""Seconds for an answer; from outside of a cluster there often is none."""
+"""Timeout in seconds. The API is often unreachable from outside Kubernetes."""
 PATHS = ("/status/", "/workers/all/queue/")
 
 
 @dataclass(frozen=True)
 class OperatorState:
-    """One Lease. ``holder`` renewed it at ``renewed``, None when nobody leads. ``answers``: path → content;
-    ``silence``: why there are none."""
+    """One operator Lease.
+
+    ``renewed`` is None without a leader. ``answers`` maps API paths to responses, and ``silence`` explains why there
+    are none.
+    """
 
     lease: str
     holder: str
@@ -32,7 +35,7 @@ class OperatorState:
     answers: Mapping[str, Any] = field(default_factory=dict)
     silence: str = ""
     address: str = ""
-    """Of its HTTP API, while it leads."""
+    """Address of the leader's HTTP API."""
 
     @property
     def queue(self) -> list[str]:
@@ -42,12 +45,12 @@ class OperatorState:
 
     @property
     def clusters(self) -> int | None:
-        """Clusters that it looks after; None when it could not be asked."""
+        """Number of managed clusters, or None if the operator is unreachable."""
         return (self.answers.get("/status/") or {}).get("Clusters")
 
 
 async def operators(session: ReadingSession) -> list[OperatorState]:
-    """Those with a Lease in the session's namespace. Raises Forbidden when Leases may not be listed."""
+    """Operators with a Lease in the session's namespace. Raises Forbidden if Leases may not be listed."""
     leases = await session.kube.list(LEASES.whole(), Selection(session.namespace))
     ours = [lease for lease in leases if ADDRESS in (lease["metadata"].get("annotations") or {})]
     return list(await asyncio.gather(*(_state(lease) for lease in ours)))
@@ -59,11 +62,11 @@ async def _state(lease: Mapping[str, Any]) -> OperatorState:
     holder, duration = str(spec.get("holderIdentity") or ""), int(spec.get("leaseDurationSeconds") or 0)
     name = lease["metadata"]["name"]
     if not (holder and address):
-        return OperatorState(name, holder, renewed, duration, silence="nobody leads" if not holder else "")
+        return OperatorState(name, holder, renewed, duration, silence="no leader" if not holder else "")
     try:
         async with asyncio.timeout(WITHIN):
             answers = {path: json.loads((await http_get(address + path, {})).body) for path in PATHS}
     except (OSError, TimeoutError, ValueError) as error:
-        silence = f"{address} cannot be asked from here: {str(error) or 'no answer in time'}"
+        silence = f"{address} is unreachable from here: {str(error) or 'timed out'}"
         return OperatorState(name, holder, renewed, duration, silence=silence, address=address)
     return OperatorState(name, holder, renewed, duration, answers, address=address)

@@ -1,4 +1,4 @@
-"""One cluster as a person first wants to see it: conditions, members, services and the last events."""
+"""The overview of one cluster: conditions, members, Services and recent events."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Overview:
 
 
 async def overview(session: ReadingSession, name: str) -> Overview:
-    """Read it. Raises PgherdError with the names that there are when no cluster has this one."""
+    """Read the overview. Raises PgherdError if the cluster does not exist."""
     resource = await find(session, name)
     members = await look(session, name)
     beside = {
@@ -53,7 +53,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
 
 
 async def find(session: ReadingSession, name: str) -> dict[str, Any]:
-    """The resource. Raises PgherdError with the names that there are."""
+    """Get the cluster's resource. If it does not exist, raises PgherdError that lists the existing names."""
     try:
         return await session.kube.get(POSTGRESQLS.whole().at(session.namespace, name))
     except NotFound:
@@ -63,12 +63,12 @@ async def find(session: ReadingSession, name: str) -> dict[str, Any]:
         there = f"there are {', '.join(sorted(names))}" if names else "there is none"
         raise PgherdError(
             f"postgresql {session.namespace}/{name} does not exist on {session.server}; {there} in this namespace. "
-            f"Cure: pgherd get -A shows all"
+            f"To list all clusters: pgherd get -A"
         ) from None
 
 
 def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str, Any]:
-    """``runs``: the server's major version, as far as it is known."""
+    """The overview as plain data. ``runs`` is the running major version, if known."""
     wanted = at_path(resource, ".spec.postgresql.version") or ""
     conditions = conditions_of(resource)
     status = resource.get("status")
@@ -80,7 +80,7 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
             "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else word,
             "now": _trouble(members),
             "team": at_path(resource, ".spec.teamId") or "",
-            "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} wanted",
+            "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
             "PostgreSQL": wanted if runs in ("", wanted) else f"{runs} (the manifest says {wanted})",
             "Patroni": ", ".join(patroni),
             "volume": at_path(resource, ".spec.volume.size") or "",
@@ -98,11 +98,11 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
 
 
 def _trouble(members: Members) -> str:
-    """What the conditions do not say yet, which the operator writes some seconds later."""
+    """Report an unhealthy primary at once. The operator updates the conditions a few seconds later."""
     leader = members.leader
     if leader is None or leader.state in HEALTHY_STATES:
         return ""
-    return f"nobody can write: the primary {leader.name} is {leader.trouble or leader.state or 'silent'}"
+    return f"not accepting writes: the primary {leader.name} is {leader.trouble or leader.state or 'unresponsive'}"
 
 
 async def _services(session: ReadingSession, members: Members) -> list[dict[str, str]]:

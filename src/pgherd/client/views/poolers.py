@@ -1,4 +1,4 @@
-"""The connection poolers of a cluster as anybody can see them, whichever operator made them."""
+"""Reads the connection poolers of a cluster, whichever operator created them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pgherd.kube.resources import DEPLOYMENTS, PODS, SERVICES
 
 @dataclass(frozen=True)
 class PoolerRow:
-    """One pooler. ``pods`` is ready/wanted, ``address`` that of its service; ``note`` says what is wrong."""
+    """One pooler. ``pods`` is ready/desired, ``address`` is its Service's, and ``note`` describes any problem."""
 
     name: str
     pods: str
@@ -26,7 +26,7 @@ class PoolerRow:
 
 
 async def look_at_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow, ...]:
-    """Those that there are; none where Deployments may not be read."""
+    """Read the cluster's poolers. Empty if the user may not list them."""
     names = (f"{cluster}-pooler", f"{cluster}-pooler-repl")
     selection = Selection(session.namespace, f"{LABEL} in ({','.join(names)})")
     try:
@@ -53,7 +53,7 @@ async def look_at_poolers(session: ReadingSession, cluster: str) -> tuple[Pooler
 
 
 async def _sidecars(session: ReadingSession, service: Mapping[str, Any]) -> PoolerRow:
-    """PgBouncer in the database pods that this service leads to."""
+    """The row for the PgBouncer sidecars behind this Service."""
     labels = ",".join(f"{key}={value}" for key, value in service["spec"]["selector"].items())
     pods = await session.kube.list(PODS, Selection(session.namespace, labels))
     ready = sum(pod.ready for pod in pods)

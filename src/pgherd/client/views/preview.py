@@ -1,8 +1,7 @@
-"""One look at one cluster with plain list calls: what the operator's caches hold, and from it what it would do.
+"""Observes one cluster and forecasts the operator's steps.
 
-The very same code plans here as in the operator (:mod:`pgherd.planning.passes`); only the caches are filled once
-instead of followed. What cannot be read from here (pods out of reach, Secrets that may not be listed) is unknown to the
-plan, and said.
+This runs the operator's own planning code (:mod:`pgherd.planning.passes`), but fills the caches once with list calls
+instead of watching. Anything unreadable, such as unreachable pods or forbidden Secrets, is reported as unknown.
 """
 
 from __future__ import annotations
@@ -63,12 +62,15 @@ from pgherd.planning.passes import session as http_session
 
 @dataclass(frozen=True)
 class Supposition:
-    """What somebody thinks of doing, and has not done: apply this ``manifest``, which may be of a new cluster; give the
-    operator this ``config``; create this ``operation``; let what waits for a maintenance window go on ``now``."""
+    """A hypothetical change.
+
+    It applies a ``manifest``, possibly of a new cluster, switches to another operator ``config``, creates an
+    ``operation``, or opens a maintenance window ``now``.
+    """
 
     manifest: Mapping[str, Any] | None = None
     patch: Mapping[str, Any] | None = None
-    """A merge patch of the cluster that there is."""
+    """A merge patch for the existing cluster."""
     config: OperatorConfiguration | None = None
     operation: PostgresOperation | None = None
     now: bool = False
@@ -79,8 +81,11 @@ NOTHING_CHANGED = Supposition()
 
 @dataclass(frozen=True)
 class LookAhead:
-    """A plan with what it was made from. ``configuration`` says where ``config`` is from, ``blind`` are sentences about
-    what could not be seen. ``at_once``: the forecast if nothing waits for a window, where that is another one."""
+    """A plan with its inputs and forecast.
+
+    ``configuration`` is the source of ``config``. ``blind`` describes what could not be read. ``at_once`` is the
+    forecast without maintenance windows, if it differs.
+    """
 
     planned: PlannedPass = field(repr=False)
     config: OperatorConfiguration = field(repr=False)
@@ -93,7 +98,7 @@ class LookAhead:
 async def look_ahead(
     session: Session, name: str, configuration: str, supposed: Supposition = NOTHING_CHANGED
 ) -> LookAhead:
-    """What the operator would do now, or if somebody did what is ``supposed``, and what would follow.
+    """Forecast the operator's steps for the current state, or after the ``supposed`` change.
 
     ``configuration`` is NAMESPACE/NAME, or empty to find the only one.
 
@@ -156,7 +161,7 @@ async def look_ahead(
 def _at_once(
     ahead: Forecast, foretell: Callable[[Observed], Forecast], observed: Observed, now: datetime
 ) -> Forecast | None:
-    """What would follow if a person let everything go on now; None when that makes no difference."""
+    """The forecast if the user ran all pending changes now. None if that makes no difference."""
     waits = any(item.begins for item in ahead.steps)
     if not (waits or ahead.blocked) or not isinstance(observed.manifest, Postgresql):
         return None
@@ -166,13 +171,13 @@ def _at_once(
 
 
 def _waits_for_others(resource: PostgresqlResource) -> bool:
-    """Whether the operator has said so, and nobody edits the manifest: the others need not be asked about otherwise."""
+    """True if the status says so and the manifest is unchanged. Only then must other clusters be listed."""
     conditions = read_status(resource).get("conditions") or ()
     return not resource.is_changing and any(condition.get("reason") == Reason.OTHERS_FIRST for condition in conditions)
 
 
 async def _others_first(session: Session, key: Key, config: OperatorConfiguration, now: datetime) -> str:
-    """Why this cluster waits for others, as far as one may see them."""
+    """The reason why this cluster waits for a rollout slot, judging by the clusters that the user can see."""
     if not config.max_updating_clusters:
         return ""
     try:
@@ -183,7 +188,7 @@ async def _others_first(session: Session, key: Key, config: OperatorConfiguratio
 
 
 def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:
-    """What a person may not see decides nothing, and is said role by role."""
+    """Describe each role that the plan ignores because the user may not read its Secret."""
     observed, context = planned.observed, planned.context
     if context is None:
         if reason := observed.unread.get(SECRETS.kind):
@@ -211,7 +216,7 @@ async def _fill(session: Session, caches: Caches, key: Key) -> dict[str, str]:
 
 
 async def _children(session: Session, resource: Resource[Any], labels: str) -> list[Any]:
-    """Secrets of roles may live in other namespaces, if we may look there."""
+    """List children. Secrets are listed in all namespaces if permitted, because roles may have them elsewhere."""
     if resource is SECRETS:
         try:
             return await session.kube.list(resource, Selection("", labels))

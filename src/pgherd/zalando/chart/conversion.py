@@ -1,8 +1,8 @@
-"""``pgherd helm-values``: values of the reference's Helm chart become values of ours, with the same meaning.
+"""``pgherd helm-values``: converts values of the Zalando operator's Helm chart to equivalent pgherd values.
 
-Invariant: an operator that starts with the result wants of every cluster what the former one wanted. So all options are
-written that the reference's chart decides, its defaults included, and what our chart decides for new installations is
-taken back (``null``) where the former one said nothing. What has no counterpart is said, never dropped in silence.
+Invariant: with the result, the desired state of every cluster stays the same. So every option that the Zalando chart
+sets is written out, including its defaults. Defaults of pgherd's chart are reset to ``null`` where the Zalando chart
+sets nothing. Values without a counterpart are always reported.
 """
 
 from __future__ import annotations
@@ -63,11 +63,11 @@ FULLNAME = '{{ include "pgherd.fullname" . }}'
 
 
 def show(file: str) -> None:
-    """Print the new values; what they cannot say goes to standard error. Raises PgherdError for what is no values."""
+    """Print the new values, and notes on standard error. Raises PgherdError if the file is not a values file."""
     found = objects(file)
     old = found[0].content if found else {}
     if len(found) > 1 or not isinstance(old, dict):
-        raise PgherdError(f"{file}: these are no values of a chart. Cure: helm get values RELEASE > {file}")
+        raise PgherdError(f"{file}: not a Helm values file. To fix: helm get values RELEASE > {file}")
     values, remarks = convert(old)
     for remark in remarks:
         output.note(f"note: {remark}", style="yellow")
@@ -76,7 +76,7 @@ def show(file: str) -> None:
 
 
 def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
-    """The new values, and what has to be said about them."""
+    """Return the converted values and notes for the user."""
     remarks: list[str] = []
     values: Values = {"nameOverride": old.get("nameOverride") or "postgres-operator"}
     values |= {key: old[key] for key in AS_THEY_ARE if old.get(key) is not None}
@@ -84,12 +84,12 @@ def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
         if key in _CONVERTED:
             values |= _CONVERTED[key](value, remarks)
         elif key not in (*AS_THEY_ARE, *SECTIONS, "nameOverride", "podServiceAccount"):
-            remarks.append(f"{key}: not a value of the reference's chart; left out")
+            remarks.append(f"{key}: not a value of the Zalando chart; left out")
     values["configuration"] = _configuration(old, values, remarks)
     _environment(values, remarks)
-    # The former chart had none, and a Teams API or an API server may listen at any port.
+    # The Zalando chart has no NetworkPolicy, and a Teams API or API server may listen on any port.
     values["networkPolicy"] = {"enabled": False}
-    # Running pods have their rights by the ClusterRole of the former release, which would go without this.
+    # Running pods depend on the previous release's ClusterRole, which Helm would otherwise delete.
     values["rbac"] = {**values.get("rbac", {}), "clusterWide": True}
     return _renamed(values, remarks), remarks
 
@@ -101,7 +101,7 @@ def _configuration(old: Mapping[str, Any], values: Mapping[str, Any], remarks: l
         old_section = old.get(group) or {}
         if _never_counted(group, values) and old_section:
             remarks.append(
-                f"{group}: the reference's chart never wrote it into a ConfigMap, so the operator's defaults counted;"
+                f"{group}: the Zalando chart never wrote it into a ConfigMap, so the operator's defaults applied;"
                 " left out, because it would change the pods"
             )
         if _never_counted(group, values):
@@ -109,7 +109,7 @@ def _configuration(old: Mapping[str, Any], values: Mapping[str, Any], remarks: l
         for key, value in {**DEFAULTS[group], **old_section}.items():
             path = f"{section}.{key}" if section else key
             if path not in options:
-                remarks.append(f"{group}.{key}: no option of this group; left out")
+                remarks.append(f"{group}.{key}: not an option of this group; left out")
             elif value is not None:
                 _set(config, path, _typed(options[path], value, f"{group}.{key}", remarks))
     for path, value in _written_by_its_template(old, values, config):
@@ -122,8 +122,10 @@ def _configuration(old: Mapping[str, Any], values: Mapping[str, Any], remarks: l
 
 
 def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
-    """The value with the type of its option. The reference's chart also took the notation of a ConfigMap: ``"6"``,
-    ``"false"``, ``key:value,key:value``."""
+    """Convert a value to its option's type.
+
+    The Zalando chart also accepts ConfigMap notation: ``"6"``, ``"false"``, ``key:value,key:value``.
+    """
     kind = base_type(option.field.annotation)
     if kind is str:
         return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
@@ -143,7 +145,7 @@ def _never_counted(group: str, values: Mapping[str, Any]) -> bool:
 def _written_by_its_template(
     old: Mapping[str, Any], values: Mapping[str, Any], config: Mapping[str, Any]
 ) -> Iterator[tuple[str, Any]]:
-    """Options that the reference's chart derives from its other values."""
+    """Options that the Zalando chart derives from its other values."""
     kubernetes = config.get("kubernetes", {})
     account = (old.get("podServiceAccount") or {}).get("name", "postgres-pod")
     yield "kubernetes.pod_service_account_name", account or f"{FULLNAME}-pod"
@@ -156,7 +158,7 @@ def _written_by_its_template(
         if name:
             yield "kubernetes.pod_priority_class_name", name
         elif not into_configmap:
-            # Its chart makes the class and does not tell the operator.
+            # The Zalando chart creates the class but does not pass it to the operator.
             yield "kubernetes.pod_priority_class_name", ""
 
 
@@ -166,7 +168,7 @@ def _set(config: Values, path: str, value: Any) -> None:
 
 
 def _image(value: Any, remarks: list[str]) -> Values:
-    remarks.append("image: of the reference's operator; left out. An own registry: set image.registry")
+    remarks.append("image: names the Zalando operator; left out. For a private registry, set image.registry")
     return {}
 
 
@@ -207,14 +209,14 @@ _CONVERTED: Mapping[str, Callable[[Any, list[str]], Values]] = {
 
 
 def _environment(values: Values, remarks: list[str]) -> None:
-    """What the new chart decides otherwise: the namespace that is watched, by the configuration alone."""
+    """Move WATCHED_NAMESPACE into the configuration, and drop variables that the chart manages."""
     left = []
     for variable in values.get("extraEnvs", ()):
         name = variable.get("name")
         if name == "WATCHED_NAMESPACE" and "value" in variable:
             values["configuration"]["kubernetes"]["watched_namespace"] = variable["value"]
         elif name in ("WATCHED_NAMESPACE", "OPERATOR_NAMESPACE", "CRD_READY_WAIT_INTERVAL", "CRD_READY_WAIT_TIMEOUT"):
-            remarks.append(f"extraEnvs: {name} is the chart's business; left out")
+            remarks.append(f"extraEnvs: {name} is managed by the chart; left out")
         else:
             left.append(variable)
     values.pop("extraEnvs", None)
@@ -223,7 +225,7 @@ def _environment(values: Values, remarks: list[str]) -> None:
 
 
 def _renamed(value: Any, remarks: list[str]) -> Any:
-    """Template expressions in values: the names of the chart's own templates are others."""
+    """Rename references to the chart's named templates inside values."""
     if isinstance(value, dict):
         return {key: _renamed(inner, remarks) for key, inner in value.items()}
     if isinstance(value, list):

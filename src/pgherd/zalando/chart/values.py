@@ -1,4 +1,4 @@
-"""What the values of the reference's Helm chart are called and default to (spec deployment 2.1)."""
+"""Names and defaults of the values in the Zalando operator's Helm chart (spec deployment 2.1)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SECTIONS: Mapping[str, str] = {
     "configConnectionPooler": "connection_pooler",
     "configPatroni": "patroni",
 }
-"""Group of values to section of the configuration; empty is its top level."""
+"""Maps each group of values to a configuration section. An empty name is the top level."""
 
 DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     "configGeneral": {
@@ -161,4 +161,4 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     },
     "configPatroni": {"enable_patroni_failsafe_mode": False},
 }
-"""Values of its chart; they count where the given ones say nothing."""
+"""The Zalando chart's defaults."""

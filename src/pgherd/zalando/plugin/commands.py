@@ -1,7 +1,6 @@
-"""``kubectl pg``: verbs and flags of the plugin that the Zalando operator had (spec deployment 3), beside all of ours.
+"""``kubectl pg``: the Zalando plugin's verbs and flags, in addition to pgherd's commands (spec deployment 3).
 
-Where a name means two things, the former plugin's meaning counts here, and ours under the other two names of the
-program: ``pgherd`` and ``kubectl pgherd``.
+If both define a name, ``kubectl pg`` uses the Zalando meaning. ``pgherd`` and ``kubectl pgherd`` use pgherd's.
 """
 
 from __future__ import annotations
@@ -18,14 +17,14 @@ from pgherd.cli.output import Format
 Cluster = Annotated[
     str, typer.Option("--cluster", "-c", help="Name of the cluster.", show_default=False, autocompletion=cluster_names)
 ]
-Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="In all namespaces.")]
+Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="List clusters in all namespaces.")]
 File = Annotated[str, typer.Option("--file", "-f", help="Manifest.")]
 Primary = Annotated[bool, typer.Option("--master", "-m", help="The primary.")]
 Replica = Annotated[str, typer.Option("--replica", "-r", help="Number of a replica.")]
 
 
 def check(context: typer.Context) -> None:
-    """Say whether the definition of postgresql is installed."""
+    """Check that the postgresql CRD is installed."""
     from pgherd.zalando.plugin import verbs
 
     run(verbs.check(invocation_of(context)))
@@ -39,7 +38,7 @@ def create(context: typer.Context, file: File) -> None:
 
 
 def update(context: typer.Context, file: File, yes: Yes = False) -> None:
-    """Change a cluster to what its manifest says."""
+    """Update a cluster from its manifest."""
     from pgherd.zalando.plugin import verbs
 
     run(verbs.send(invocation_of(context), file, exists=True, yes=yes))
@@ -51,7 +50,7 @@ def delete(
     file: File = "",
     yes: Yes = False,
 ) -> None:
-    """Delete a cluster by its name or its manifest, after asking."""
+    """Delete a cluster by name or manifest."""
     from pgherd.zalando.plugin import verbs
 
     if bool(name) == bool(file):
@@ -82,7 +81,7 @@ def add_user(
     context: typer.Context,
     name: Annotated[str, typer.Argument(metavar="ROLE")],
     cluster: Cluster,
-    privileges: Annotated[str, typer.Option("--privileges", "-p", help="As CREATEDB,CREATEROLE.")] = "",
+    privileges: Annotated[str, typer.Option("--privileges", "-p", help="For example CREATEDB,CREATEROLE.")] = "",
 ) -> None:
     """Add a role, or give it further flags."""
     from pgherd.zalando.plugin import verbs
@@ -103,7 +102,9 @@ def add_db(
 
 
 def ext_volume(
-    context: typer.Context, size: Annotated[str, typer.Argument(metavar="SIZE", help="As 10Gi.")], cluster: Cluster
+    context: typer.Context,
+    size: Annotated[str, typer.Argument(metavar="SIZE", help="New size, such as 10Gi.")],
+    cluster: Cluster,
 ) -> None:
     """Enlarge the volumes."""
     from pgherd.zalando.plugin import verbs
@@ -116,9 +117,9 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
     cluster: Cluster,
     master: Primary = False,
     replica: Replica = "",
-    psql: Annotated[bool, typer.Option("--psql", "-p", help="psql instead of a shell.")] = False,
-    user: Annotated[str, typer.Option("--user", "-u", help="Role; your own name when not given.")] = "",
-    database: Annotated[str, typer.Option("--database", "-d", help="The role's name when not given.")] = "",
+    psql: Annotated[bool, typer.Option("--psql", "-p", help="Run psql instead of a shell.")] = False,
+    user: Annotated[str, typer.Option("--user", "-u", help="Role. Default: your user name.")] = "",
+    database: Annotated[str, typer.Option("--database", "-d", help="Database. Default: the role's name.")] = "",
 ) -> None:
     """Open a shell or psql in a pod: the primary's, or a replica's."""
     from pgherd.zalando.plugin import verbs
@@ -133,9 +134,9 @@ def logs(
     cluster: Cluster = "",
     master: Primary = False,
     replica: Replica = "",
-    operator: Annotated[bool, typer.Option("--operator", "-o", help="Of the operator.")] = False,
+    operator: Annotated[bool, typer.Option("--operator", "-o", help="Show the operator's log.")] = False,
 ) -> None:
-    """Follow what a member or the operator writes."""
+    """Follow the log of a member or of the operator."""
     from pgherd.zalando.plugin import verbs
 
     if bool(cluster) == operator:
@@ -145,8 +146,8 @@ def logs(
 
 
 def add_to(app: typer.Typer) -> None:
-    """Register the commands; those of the same name that were there before are replaced."""
-    panel = {"rich_help_panel": "Verbs of the former kubectl pg"}
+    """Register the commands, replacing pgherd's commands of the same name."""
+    panel = {"rich_help_panel": "Commands of the Zalando plugin"}
     for command in (check, create, update, delete, scale, connect, logs):
         app.command(**panel)(command)  # type: ignore[arg-type]
     app.command("list", **panel)(list_clusters)  # type: ignore[arg-type]

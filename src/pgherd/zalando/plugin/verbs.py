@@ -1,4 +1,4 @@
-"""What the verbs of the former ``kubectl pg`` do (spec deployment 3). Each is a special case of one of ours."""
+"""Implements the ``kubectl pg`` verbs as special cases of pgherd's commands (spec deployment 3)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ SHELL = ("sh", "-c", 'if [ "$(id -u)" = 0 ]; then exec su - postgres; fi; exec "
 
 @dataclass(frozen=True)
 class Place:
-    """A member: the primary, a replica by its number, or the first replica that there is."""
+    """Selects a member: the primary, a replica by number, or the first replica."""
 
     cluster: str
     primary: bool = False
@@ -43,25 +43,25 @@ class Place:
 
 
 async def check(invocation: Invocation) -> None:
-    """Raises PgherdError when the definition is missing."""
+    """Raise PgherdError if the CRD is missing."""
     async with invocation.session() as session:
         try:
             await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", DEFINITION))
         except NotFound:
             cure = "pgherd crd | kubectl apply --server-side -f -"
-            raise PgherdError(f"{DEFINITION} is not installed. Cure: {cure}") from None
+            raise PgherdError(f"{DEFINITION} is not installed. To fix: {cure}") from None
         output.say(f"{DEFINITION} is installed")
 
 
 async def send(invocation: Invocation, file: str, *, exists: bool, yes: bool = False) -> None:
-    """Create or change the clusters of a file. Raises PgherdError when one is there, or is not there."""
+    """Create or update the clusters in a file. Raises PgherdError if their existence does not match ``exists``."""
     async with invocation.session() as session:
         for manifest in postgresqls([file]):
             name = manifest.content["metadata"]["name"]
             ref = POSTGRESQLS.at(invocation.namespace_of(manifest.content, session.namespace), name)
             if (await session.kube.find(ref) is not None) is not exists:
                 cure = "create it" if exists else "change it with update"
-                raise PgherdError(f"{ref} {'does not exist' if exists else 'exists'}. Cure: {cure}")
+                raise PgherdError(f"{ref} {'does not exist' if exists else 'exists'}. To fix: {cure}")
         await apply_file(session, file, ApplyOptions(yes=yes), invocation)
 
 
@@ -77,22 +77,22 @@ async def delete(invocation: Invocation, name: str, file: str, *, yes: bool) -> 
 
 
 async def scale(invocation: Invocation, cluster: str, members: int, *, yes: bool) -> None:
-    """Raises PgherdError for a number outside of the operator's limits."""
+    """Scale the cluster. Raises PgherdError for a number outside the operator's limits."""
     async with invocation.session() as session:
         config = (await of_cluster(session)).config
         least, most = config.min_instances, config.max_instances
         if (least >= 0 and members < least) or (0 <= most < members):
             raise PgherdError(
-                f"{members} is not between min_instances ({least}) and max_instances ({most}); -1 is none"
+                f"{members} is not between min_instances ({least}) and max_instances ({most}); -1 means no limit"
             )
         await change_one(session, cluster, {"spec": {"numberOfInstances": members}}, ChangeOptions(yes))
 
 
 async def add_user(invocation: Invocation, cluster: str, name: str, privileges: str) -> None:
-    """Flags that the role has already stay. Raises PgherdError for one that is none."""
+    """Add a role or flags, keeping existing flags. Raises PgherdError for an unknown flag."""
     wanted = [flag.strip().upper() for flag in privileges.split(",") if flag.strip()]
     if unknown := [flag for flag in wanted if flag not in FLAGS]:
-        raise PgherdError(f"{', '.join(unknown)}: no such privilege. Cure: choose of {', '.join(FLAGS)}")
+        raise PgherdError(f"{', '.join(unknown)}: no such privilege. To fix: choose from {', '.join(FLAGS)}")
     async with invocation.session() as session:
         present = (await _spec(session, cluster)).get("users") or {}
         known = {str(flag).upper(): flag for flag in present.get(name) or ()}
@@ -101,36 +101,36 @@ async def add_user(invocation: Invocation, cluster: str, name: str, privileges: 
 
 
 async def add_database(invocation: Invocation, cluster: str, name: str, owner: str) -> None:
-    """Raises PgherdError for a name of PostgreSQL's own, and for an owner that the manifest does not have."""
+    """Add a database. Raises PgherdError for a reserved name or an owner that is not in the manifest."""
     if name in RESERVED:
-        raise PgherdError(f"{name} is a database of PostgreSQL itself. Cure: choose another name")
+        raise PgherdError(f"{name} is reserved by PostgreSQL. To fix: choose another name")
     async with invocation.session() as session:
         users = (await _spec(session, cluster)).get("users") or {}
         if owner not in users:
             there = f"there are {', '.join(sorted(users))}" if users else "there is none"
             raise PgherdError(
-                f"{owner} is no user of {cluster}; {there}. Cure: kubectl pg add-user {owner} -c {cluster}"
+                f"{owner} is not a user of {cluster}; {there}. To fix: kubectl pg add-user {owner} -c {cluster}"
             )
         await change_one(session, cluster, {"spec": {"databases": {name: owner}}}, ChangeOptions())
 
 
 async def enlarge(invocation: Invocation, cluster: str, size: str) -> None:
-    """Raises PgherdError for a size without a unit, or a smaller one."""
+    """Grow the volumes. Raises PgherdError if the size is smaller or has no unit."""
     if size.isdigit():
-        raise PgherdError(f"{size} has no unit. Cure: write {size}Gi")
+        raise PgherdError(f"{size} has no unit. To fix: write {size}Gi")
     async with invocation.session() as session:
         present = str((await _spec(session, cluster))["volume"]["size"])
         if parse(size) == parse(present):
-            output.say(f"the volumes of {cluster} have {present} already")
+            output.say(f"the volumes of {cluster} are already {present}")
             return
         if parse(size) < parse(present):
             cure = f"pgherd set {cluster} volume.size={size} lowers a request that the volumes have not grown to"
-            raise PgherdError(f"{size} is less than the present {present}, and no volume can shrink. Cure: {cure}")
+            raise PgherdError(f"{size} is less than the current {present}, and no volume can shrink. To fix: {cure}")
         await change_one(session, cluster, {"spec": {"volume": {"size": size}}}, ChangeOptions())
 
 
 async def enter(invocation: Invocation, place: Place, argv: Sequence[str]) -> int:
-    """Run a command in the member's pod, with this terminal where there is one; its exit code."""
+    """Run a command in the member's pod, attached to the terminal if there is one. Returns its exit code."""
     async with invocation.session() as session:
         pod = PODS.at(session.namespace, await _member(session, place))
         if sys.stdin.isatty() and sys.stdout.isatty():
@@ -144,13 +144,13 @@ async def enter(invocation: Invocation, place: Place, argv: Sequence[str]) -> in
 
 
 def psql(user: str, database: str) -> tuple[str, ...]:
-    """The command line; the role is the person's own name where none is given, and the database the role's."""
+    """The psql command line. The role defaults to the user's name, and the database to the role's name."""
     role = user or getpass.getuser()
     return ("psql", "-U", role, "-d", database or role)
 
 
 async def follow(invocation: Invocation, place: Place | None) -> None:
-    """Print lines as they come, of a member or (None) of the operator."""
+    """Stream a member's log, or the operator's if ``place`` is None."""
     async with invocation.session() as session:
         if place is not None:
             ref, container = PODS.at(session.namespace, await _member(session, place)), CONTAINER
@@ -158,7 +158,7 @@ async def follow(invocation: Invocation, place: Place | None) -> None:
             namespace = (await of_cluster(session)).namespace or session.namespace
             name = (await start_of_operator(session, namespace, "")).pod
             if not name:
-                raise PgherdError(f"no pod in namespace {namespace} is the operator that leads. Cure: pgherd doctor")
+                raise PgherdError(f"no leading operator pod found in namespace {namespace}. To fix: pgherd doctor")
             ref, container = PODS.at(namespace, name), ""
         async for line in session.kube.logs(ref, LogOptions(container=container, follow=True)):
             sys.stdout.write(line + "\n")
