@@ -198,4 +198,16 @@ async def test_a_manifest_that_the_operator_would_refuse_is_not_nothing_to_do(
     (server.kubeconfig.parent / "a.yaml").write_text(yaml.safe_dump(other_team))
     with pytest.raises(PgherdError, match=f"would refuse default/{NAME}"):
         await preview(server.invocation, "", [str(server.kubeconfig.parent / "a.yaml")], PlanOptions())
-    assert "fault " in capsys.readouterr().out
+    assert "error " in capsys.readouterr().out
+
+
+async def test_warnings_about_the_manifest_are_set_apart_from_the_steps(
+    server: Server, capsys: pytest.CaptureFixture[str]
+) -> None:
+    await make_cluster(server)
+    await server.kube.patch(POSTGRESQLS.at("default", NAME), {"spec": {"useLoadBalancer": True}})
+    await show(server.invocation, NAME, PlanOptions())
+    steps, warnings = capsys.readouterr().out.split("\n\nWarnings about the manifest:\n")
+    assert f"create StatefulSet/{NAME}" in steps
+    assert "useLoadBalancer" not in steps
+    assert "useLoadBalancer" in warnings

@@ -251,11 +251,14 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
         output.say(f"waits for   {reason}")
     for fault in facts["faults"]:
         output.say(f"error       {fault}", style="red")
-    for notice in facts["notices"]:
-        output.say(f"notice      {notice}", style="yellow")
     if options.reasons:
         for field in facts["notHandled"]:
             output.say(f"not handled {field}")
         output.say(f"settings    {facts['configuration']}")
+    if facts["notices"]:
+        output.say()
+        output.say("Warnings about the manifest:", style="bold")
+        for notice in facts["notices"]:
+            output.say(f"  {notice}", style="yellow")
     for sentence in facts["notSeen"]:
         output.note(f"not seen    {sentence}", style="yellow")
