@@ -22,6 +22,8 @@ COMMANDS += [
     "demote",
     "backups",
     "restore",
+    "clone",
+    "recover",
     "look",
     "bring-back",
     "console",

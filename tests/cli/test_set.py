@@ -85,7 +85,7 @@ async def test_sleep_and_wake_are_said_once(server: Server, capsys: pytest.Captu
     assert (await server.kube.get(CLUSTER))["spec"] == {**before, "hibernated": True}
     assert f"pgherd wake {NAME}" in capsys.readouterr().out
     await sleep(server.invocation, NAME, YES, asleep=True)
-    assert capsys.readouterr().out == f"postgresql default/{NAME} sleeps already\n"
+    assert capsys.readouterr().out == f"postgresql default/{NAME} is already hibernated\n"
     assert f"is hibernated. To fix: pgherd wake {NAME}" in (await server.pgherd("psql", NAME, "-c", "SELECT 1")).err
     await sleep(server.invocation, NAME, YES, asleep=False)
     assert (await server.kube.get(CLUSTER))["spec"] == before

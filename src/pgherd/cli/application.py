@@ -12,7 +12,7 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.commands import changes, clusters, local, manifests, operations, operator, standbys
+from pgherd.cli.commands import changes, clusters, local, manifests, operations, operator, recovery, standbys
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import called_with
 from pgherd.cli.printed_commands import PrintedCommands
@@ -49,6 +49,7 @@ clusters.add_to(app)
 standbys.add_to(app)
 changes.add_to(app)
 operations.add_to(app)
+recovery.add_to(app)
 manifests.add_to(app)
 operator.add_to(app)
 local.add_to(app)

@@ -33,48 +33,48 @@ from pgherd.kube.resources import POSTGRESQLS
 
 
 @dataclass(frozen=True)
-class Look:
+class CloneOptions:
     """Options of ``clone``.
 
     An empty ``at`` extends the existing clone. ``ttl`` is a Go duration. ``name`` defaults to NAME-look.
     """
 
     at: str
-    length: str = ""
+    ttl: str = ""
     name: str = ""
     wait: bool = True
     dry_run: bool = False
 
 
-async def look(invocation: Invocation, name: str, wish: Look) -> None:
+async def clone(invocation: Invocation, name: str, options: CloneOptions) -> None:
     """Create the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
-    until = datetime.now(UTC) + _length(wish.length)
-    new = wish.name or usual_name(name)
+    until = datetime.now(UTC) + _parse_ttl(options.ttl)
+    new = options.name or usual_name(name)
     async with invocation.session() as session:
         present = await session.kube.find(POSTGRESQLS.whole().at(session.namespace, new))
-        if not wish.at:
+        if not options.at:
             await _extend(session, name, new, present, until)
             return
-        moment = read_time(wish.at)
+        moment = read_time(options.at)
         source = await find(session, name)
         require(moment, await restorable_with(session, name, moment))
         content = await archive_content(session, name)
         manifest = look_at(with_archived_version(source, content), moment, new, until)
         _foretell(manifest, effort(content, moment))
-        if wish.dry_run:
+        if options.dry_run:
             output.data(manifest, Format.YAML)
             return
         if present is not None:
             cure = f"choose another name with --as, or pgherd delete {new}"
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {cure}")
         await send(session.kube, as_new(manifest))
-        if wish.wait:
+        if options.wait:
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
             await tell_until(session, new, partial(_is_read_only, session, new))
         _guide(name, manifest)
 
 
-def _length(text: str) -> timedelta:
+def _parse_ttl(text: str) -> timedelta:
     """Parse the clone's lifetime. Raises PgherdError unless it is a positive duration."""
     try:
         length = parse_duration(text) if text else USUAL

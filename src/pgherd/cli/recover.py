@@ -23,44 +23,44 @@ USUAL = "postgres"
 
 
 @dataclass(frozen=True)
-class Lost:
+class RecoverOptions:
     """Options of ``recover``. An empty ``table`` means the whole database. ``clone`` defaults to NAME-look."""
 
     table: str
     database: str
-    look: str = ""
+    clone: str = ""
     yes: bool = False
     dry_run: bool = False
 
 
-async def bring_back(invocation: Invocation, name: str, lost: Lost) -> None:
+async def recover(invocation: Invocation, name: str, options: RecoverOptions) -> None:
     """Describe the copy, ask for confirmation, and run it."""
     async with invocation.session() as session:
         await find(session, name)
-        look = await find(session, lost.look or usual_name(name))
-        moment_of(look)
-        if (source := look["spec"]["clone"]["cluster"]) != name:
-            raise PgherdError(f"{look['metadata']['name']} is a clone of {source}, not of {name}")
-        database = (lost.database if lost.table else "") or USUAL
-        past = await server(session, look["metadata"]["name"], database)
+        clone = await find(session, options.clone or usual_name(name))
+        moment_of(clone)
+        if (source := clone["spec"]["clone"]["cluster"]) != name:
+            raise PgherdError(f"{clone['metadata']['name']} is a clone of {source}, not of {name}")
+        database = (options.database if options.table else "") or USUAL
+        past = await server(session, clone["metadata"]["name"], database)
         living = await server(session, name, database)
-        if lost.table:
-            await _table(session, (past, living), lost, look)
+        if options.table:
+            await _table(session, (past, living), options, clone)
         else:
-            await _database(session, (past, living), lost, look)
+            await _database(session, (past, living), options, clone)
 
 
-async def _table(session: Session, servers: tuple[Server, Server], lost: Lost, look: Object) -> None:
+async def _table(session: Session, servers: tuple[Server, Server], options: RecoverOptions, clone: Object) -> None:
     past, living = servers
-    moment = moment_of(look)
-    table = await find_table(past, living, lost.table, moment)
+    moment = moment_of(clone)
+    table = await find_table(past, living, options.table, moment)
     where = f"{table.origin} as of {here(moment)} ({readable(table.size)})"
     if table.beside:
         output.note(f"{table.origin} exists and is not changed; the recovered table is named {table.name}")
-    if lost.dry_run:
+    if options.dry_run:
         output.say(f"{where} would be copied into {living.cluster} as {table.name}")
         return
-    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {table.name}?", yes=lost.yes)
+    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {table.name}?", yes=options.yes)
     brought = await bring_table(past, living, table)
     output.say(f"{table.name} is in {living.cluster}, as it was at {here(moment)}")
     if table.beside:
@@ -72,27 +72,27 @@ async def _table(session: Session, servers: tuple[Server, Server], lost: Lost, l
         output.note(f"it is no longer in {publication}. To fix: ALTER PUBLICATION {publication} ADD TABLE {table.name}")
     if brought.views:
         output.note(f"dependent views are missing: {', '.join(brought.views)}")
-        output.note(f"  {command(living.cluster, lost, brought.views[0])} recovers the first")
+        output.note(f"  {command(living.cluster, options, brought.views[0])} recovers the first")
 
 
-def command(cluster: str, lost: Lost, table: str) -> str:
+def command(cluster: str, options: RecoverOptions, table: str) -> str:
     """The command that recovers another table from the same clone and database."""
-    options = {"--table": table, "--dbname": lost.database, "--from": lost.look}
+    options = {"--table": table, "--dbname": options.database, "--from": options.clone}
     words = [word for name, value in options.items() if value for word in (name, value)]
     return shlex.join(["pgherd", "recover", cluster, *words])
 
 
-async def _database(session: Session, servers: tuple[Server, Server], lost: Lost, look: Object) -> None:
+async def _database(session: Session, servers: tuple[Server, Server], options: RecoverOptions, clone: Object) -> None:
     past, living = servers
-    moment = moment_of(look)
-    database = await find_database(past, living, lost.database, moment)
+    moment = moment_of(clone)
+    database = await find_database(past, living, options.database, moment)
     where = f"database {database.name} as of {here(moment)} ({readable(database.size)})"
     if database.beside:
         output.note(f"database {database.name} exists and is not changed; the recovered one gets another name")
-    if lost.dry_run:
+    if options.dry_run:
         output.say(f"{where} would be copied into {living.cluster} as {database.place}")
         return
-    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {database.place}?", yes=lost.yes)
+    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {database.place}?", yes=options.yes)
     name = await bring_database(past, living, database)
     output.say(f"database {name} is in {living.cluster}, as it was at {here(moment)}")
     if name != database.name:

@@ -13,12 +13,6 @@ from pgherd.cli.output import Format
 WOULD_ACT = 2
 """Exit code of ``plan -f`` if the plan has steps, for pipelines."""
 Now = Annotated[bool, typer.Option("--now", help="Ignore maintenance windows for one hour.")]
-At = Annotated[
-    str,
-    typer.Option(
-        help="Point in time: 14:05 or 2026-12-31T14:05. Local time, unless followed by +01:00, Z or Europe/Berlin."
-    ),
-]
 
 
 def get(
@@ -62,7 +56,7 @@ def apply(  # noqa: PLR0913 - the parameters of a command are its options
     run(apply_.apply(invocation_of(context), files, options))
 
 
-def go_on(
+def run_now(
     context: typer.Context,
     name: Name,
     yes: Yes = False,
@@ -169,121 +163,6 @@ def report(
     from pgherd.cli import report as report_
 
     run(report_.report(invocation_of(context), name, file))
-
-
-def restore(  # noqa: PLR0913 - the parameters of a command are its options
-    context: typer.Context,
-    name: Name,
-    at: At = "",
-    dump: Annotated[
-        str, typer.Option("--from-dump", help="Restore a logical backup: latest, or the backup's number.")
-    ] = "",
-    new: Annotated[
-        str, typer.Option("--as", help="Name of the new cluster. Default: NAME-then, or NAME-dump with --from-dump.")
-    ] = "",
-    in_place: Annotated[
-        bool,
-        typer.Option("--in-place", help="Restore this cluster itself. Its current data is kept until --confirm."),
-    ] = False,
-    back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before --in-place.")] = False,
-    keep: Annotated[bool, typer.Option("--confirm", help="Delete the data from before --in-place.")] = False,
-    wait: Annotated[bool, typer.Option(help="With --at: wait until the new cluster accepts writes.")] = True,
-    yes: Yes = False,
-    dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Print the new manifest, or check an in-place restore.")
-    ] = False,
-) -> None:
-    """Restore a point in time or a logical backup, into a new cluster by default."""
-    if sum(map(bool, (at, dump, back, keep))) != 1 or (in_place and not at):
-        raise typer.BadParameter("pass exactly one of --at, --from-dump, --back and --confirm; --in-place needs --at")
-    if back:
-        from pgherd.cli import upgrade
-
-        run(upgrade.go_back(invocation_of(context), name, yes=yes, dry_run=dry_run))
-        return
-    if keep:
-        from pgherd.cli import operations
-
-        request = operations.OperationRequest("Confirm", yes=yes, dry_run=dry_run)
-        run(operations.ask(invocation_of(context), name, request))
-        return
-    if in_place:
-        from pgherd.cli import restore_in_place
-
-        run(restore_in_place.turn_back(invocation_of(context), name, at, yes=yes, dry_run=dry_run))
-        return
-    if dump:
-        from pgherd.cli import restore_from_dump
-
-        wish = restore_from_dump.DumpRestore(dump, new, yes, dry_run)
-        run(restore_from_dump.restore(invocation_of(context), name, wish))
-        return
-    from pgherd.cli import restore as restore_
-
-    run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run)))
-
-
-def look(  # noqa: PLR0913 - the parameters of a command are its options
-    context: typer.Context,
-    name: Name,
-    at: At = "",
-    length: Annotated[
-        str, typer.Option("--for", help="Delete the clone this long from now, such as 30m or 2h.")
-    ] = "2h",
-    new: Annotated[str, typer.Option("--as", help="Name of the clone. Default: NAME-look.")] = "",
-    wait: Annotated[bool, typer.Option(help="Wait until the clone accepts connections.")] = True,
-    dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Print the cost and the manifest; create nothing.")
-    ] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Accepted for scripts. This command never prompts.")] = False,
-) -> None:
-    """Create a temporary, read-only clone of a cluster at a point in time.
-
-    The clone is deleted when it expires. Without --at, set a new --ttl for the existing clone.
-    """
-    from pgherd.cli import clone
-
-    if dry_run and not at:
-        raise typer.BadParameter("--dry-run needs --at; extending a clone has no preview")
-    run(clone.look(invocation_of(context), name, clone.Look(at, length, new, wait, dry_run)))
-
-
-def bring_back(  # noqa: PLR0913 - the parameters of a command are its options
-    context: typer.Context,
-    name: Name,
-    table: Annotated[
-        str, typer.Option("--table", "-t", help="Table, such as public.orders. Default: the whole database.")
-    ] = "",
-    database: Annotated[str, typer.Option("--dbname", "-d", help="Database. Default with --table: postgres.")] = "",
-    source: Annotated[str, typer.Option("--from", help="Clone to copy from. Default: NAME-look.")] = "",
-    yes: Yes = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would be copied and change nothing.")] = False,
-) -> None:
-    """Copy a table or database from a temporary clone back into the cluster.
-
-    First create the clone: pgherd clone NAME --at TIME. Existing data is never overwritten.
-    """
-    from pgherd.cli import recover
-
-    if not (table or database):
-        raise typer.BadParameter("name a table with --table, or a whole database with --dbname")
-    lost = recover.Lost(table, database, source, yes, dry_run)
-    run(recover.bring_back(invocation_of(context), name, lost))
-
-
-def backups(
-    context: typer.Context,
-    name: Name,
-    deleted: Annotated[
-        bool, typer.Option("--deleted", help="List the backups of deleted clusters with this name.")
-    ] = False,
-    output: Output = Format.TABLE,
-) -> None:
-    """List base backups and the time ranges that can be restored."""
-    from pgherd.cli import backups as backups_
-
-    show = backups_.show_deleted if deleted else backups_.show
-    run(show(invocation_of(context), name, output))
 
 
 def password(
@@ -399,9 +278,6 @@ def add_to(app: typer.Typer) -> None:
         logs,
         psql,
         connect,
-        backups,
-        look,
-        restore,
         password,
         login,
         plan,
@@ -413,5 +289,4 @@ def add_to(app: typer.Typer) -> None:
         # Everything after the cluster name goes to psql, in order.
         settings = {"ignore_unknown_options": True, "allow_interspersed_args": False} if command is psql else None
         app.command(context_settings=settings, **panel)(command)  # type: ignore[arg-type]
-    app.command("now", **panel)(go_on)  # type: ignore[arg-type]
-    app.command("bring-back", **panel)(bring_back)  # type: ignore[arg-type]
+    app.command("now", **panel)(run_now)  # type: ignore[arg-type]
