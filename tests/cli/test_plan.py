@@ -13,7 +13,7 @@ import yaml
 from cli.servers import ROOT, Server
 from pgherd.api.windows import OPEN_UNTIL, read_opening
 from pgherd.cli.apply import ApplyOptions, apply
-from pgherd.cli.now import let_go_on
+from pgherd.cli.now import run_pending
 from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.output import Format
 from pgherd.cli.plan import PlanOptions, preview, show
@@ -90,10 +90,10 @@ async def test_a_change_of_what_exists_is_shown_field_by_field(
 
 async def test_now_is_written_on_the_cluster_with_its_end(server: Server) -> None:
     await make_cluster(server)
-    await let_go_on(server.invocation, NAME, yes=True, dry_run=True)
+    await run_pending(server.invocation, NAME, yes=True, dry_run=True)
     before = await server.kube.get(POSTGRESQLS.at("default", NAME))
     assert OPEN_UNTIL not in before.metadata.annotations
-    await let_go_on(server.invocation, NAME, yes=True, dry_run=False)
+    await run_pending(server.invocation, NAME, yes=True, dry_run=False)
     after = await server.kube.get(POSTGRESQLS.at("default", NAME))
     until = read_opening(after.metadata.annotations[OPEN_UNTIL])
     assert until is not None

@@ -12,7 +12,7 @@ from pgherd.client.recovery.archive import ArchiveContent, as_windows
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
 from pgherd.client.recovery.restore import at_moment, require, with_archived_version, without_blamed
-from pgherd.client.recovery.temporary_clone import Effort, effort, look_at
+from pgherd.client.recovery.temporary_clone import RestoreCost, look_at, restore_cost
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import UNTIL
@@ -166,9 +166,9 @@ def test_what_a_look_takes_is_told_before() -> None:
 
     proved = {"problem": "", "seconds": 90}
     content = ArchiveContent([backup("a", 1, None), backup("b", 12, "a", proved), backup("c", 14, "b")], [])
-    found = effort(content, MOMENT)
-    assert found == Effort(stored=20, data=30, replayed=timedelta(hours=1, minutes=57, seconds=40), seconds=90)
-    assert effort(content, MOMENT.replace(hour=0)) is None
+    found = restore_cost(content, MOMENT)
+    assert found == RestoreCost(stored=20, data=30, replayed=timedelta(hours=1, minutes=57, seconds=40), seconds=90)
+    assert restore_cost(content, MOMENT.replace(hour=0)) is None
 
 
 def test_statements_about_a_database_are_for_its_new_name() -> None:

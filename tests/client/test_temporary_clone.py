@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 from desired.contexts import manifest
 from pgherd.api.manifest.spec import PostgresqlSpec
-from pgherd.client.recovery.temporary_clone import LEFT_BEHIND, look_at
+from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, look_at
 
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
 
@@ -24,4 +24,4 @@ def test_every_field_is_copied_that_is_not_left_behind_on_purpose() -> None:
 
 
 def test_what_is_left_behind_are_fields() -> None:
-    assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= LEFT_BEHIND
+    assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= OMITTED_FIELDS

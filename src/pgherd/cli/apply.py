@@ -21,7 +21,7 @@ from pgherd.client.manifests.apply import as_written, present_version, send
 from pgherd.client.manifests.files import files_of, objects
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
-from pgherd.client.operations.requests import opening
+from pgherd.client.operations.requests import open_window_annotation
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, PgherdError
@@ -74,7 +74,10 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
         )
     for manifest in [_complete(session, one.content, invocation) for one in contents]:
         if options.now and manifest["kind"] == POSTGRESQLS.kind:
-            manifest["metadata"]["annotations"] = {**(manifest["metadata"].get("annotations") or {}), **opening()}
+            manifest["metadata"]["annotations"] = {
+                **(manifest["metadata"].get("annotations") or {}),
+                **open_window_annotation(),
+            }
         if manifest["kind"] == POSTGRESQLS.kind and sys.stdin.isatty() and not options.dry_run and not options.yes:
             manifest = await _shown(session, manifest)
         await _send(session, manifest, options)
@@ -112,9 +115,9 @@ def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfigur
     """Validate a change to an existing cluster. Errors that it already has become warnings."""
     found = findings(document, config, created=True)
     before = findings(Document(stored, {}), config, created=True)
-    former = (*before.faults, *before.skipped)
-    known = tuple(fault for fault in (*found.faults, *found.skipped) if fault in former)
-    new, skipped = (tuple(fault for fault in one if fault not in former) for one in (found.faults, found.skipped))
+    previous = (*before.faults, *before.skipped)
+    known = tuple(fault for fault in (*found.faults, *found.skipped) if fault in previous)
+    new, skipped = (tuple(fault for fault in one if fault not in previous) for one in (found.faults, found.skipped))
     return Findings(new, (*known, *found.remarks), found.notes, skipped)
 
 

@@ -13,19 +13,18 @@ from pgherd.api.duration import parse_duration
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.cli.polling import tell_until
+from pgherd.cli.polling import report_until
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object
 from pgherd.client.queries import rows
 from pgherd.client.recovery.archive import archive_content
-from pgherd.client.recovery.expiry import moment_of, told
+from pgherd.client.recovery.expiry import clone_time, describe_clone
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require, with_archived_version
-from pgherd.client.recovery.temporary_clone import READ_ONLY, USUAL, Effort, effort, look_at, usual_name
+from pgherd.client.recovery.temporary_clone import READ_ONLY, USUAL, RestoreCost, look_at, restore_cost, usual_name
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
-from pgherd.client.views.members import look as look_at_members
-from pgherd.client.views.members import readable
+from pgherd.client.views.members import look, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.temporary_clone import UNTIL
@@ -55,22 +54,22 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         if not options.at:
             await _extend(session, name, new, present, until)
             return
-        moment = read_time(options.at)
+        timestamp = read_time(options.at)
         source = await find(session, name)
-        require(moment, await restorable_with(session, name, moment))
+        require(timestamp, await restorable_with(session, name, timestamp))
         content = await archive_content(session, name)
-        manifest = look_at(with_archived_version(source, content), moment, new, until)
-        _foretell(manifest, effort(content, moment))
+        manifest = look_at(with_archived_version(source, content), timestamp, new, until)
+        _preview(manifest, restore_cost(content, timestamp))
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
         if present is not None:
-            cure = f"choose another name with --as, or pgherd delete {new}"
-            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {cure}")
+            fix = f"choose another name with --as, or pgherd delete {new}"
+            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {fix}")
         await send(session.kube, as_new(manifest))
         if options.wait:
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
-            await tell_until(session, new, partial(_is_read_only, session, new))
+            await report_until(session, new, partial(_is_read_only, session, new))
         _guide(name, manifest)
 
 
@@ -88,16 +87,16 @@ def _parse_ttl(text: str) -> timedelta:
 async def _extend(session: Session, name: str, new: str, present: Object | None, until: datetime) -> None:
     if present is None:
         raise PgherdError(f"postgresql {session.namespace}/{new} does not exist. To create it, pass a time with --at")
-    moment_of(present)
+    clone_time(present)
     annotations = {UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")}
     patch = {"metadata": {"annotations": annotations}}
     await change(session.kube, POSTGRESQLS.at(session.namespace, new), patch, present)
     _guide(name, await find(session, new))
 
 
-def _foretell(manifest: Object, needed: Effort | None) -> None:
+def _preview(manifest: Object, needed: RestoreCost | None) -> None:
     """Describe the clone and its cost on standard error."""
-    output.note(f"{manifest['metadata']['name']} {told(manifest)}")
+    output.note(f"{manifest['metadata']['name']} {describe_clone(manifest)}")
     output.note(
         f"it has one member and a volume of {manifest['spec']['volume']['size']}; sessions are read-only by default"
     )
@@ -122,7 +121,7 @@ def _span(length: timedelta) -> str:
 async def _is_read_only(session: Session, name: str) -> bool:
     """True if the server accepts connections and its sessions are read-only."""
     try:
-        members = await look_at_members(session, name)
+        members = await look(session, name)
         if members.leader is None:
             return False
         return await rows(session, members.leader.name, members.superuser, f"SHOW {READ_ONLY}") == ["on"]
@@ -134,7 +133,7 @@ async def _is_read_only(session: Session, name: str) -> bool:
 
 def _guide(name: str, manifest: Object) -> None:
     new = manifest["metadata"]["name"]
-    output.say(f"{new} {told(manifest)}")
+    output.say(f"{new} {describe_clone(manifest)}")
     output.say(f"connect  pgherd psql {new}")
     output.say(f"extend   pgherd clone {name}{'' if new == usual_name(name) else f' --as {new}'} --ttl 4h")
     output.say(f"delete   pgherd delete {new}")

@@ -56,7 +56,7 @@ def _opened(options: ConsoleOptions) -> bool:
 
     home = Home(default_home())
     if not running(home):
-        raise Unreachable(f"the local cluster in {home.folder} is not running. To fix: pgherd up")
+        raise Unreachable(f"the local cluster in {home.directory} is not running. To fix: pgherd up")
     link = console_link(home)
     if not link or options.port or options.read_only:
         return False

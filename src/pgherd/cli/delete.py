@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.polling import leaving, until
+from pgherd.cli.polling import on_interrupt, until
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import Session
 from pgherd.client.views.members import look, pods_of, server_version
@@ -36,7 +36,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
     async with invocation.session() as session:
         resource = await find(session, name)
         if options.dry_run:
-            _foretell(await _outlook(session, name))
+            _preview(await _outlook(session, name))
             return
         if not options.yes:
             confirm(await _question(session, name), yes=False)
@@ -45,7 +45,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         only = Preconditions(uid=resource["metadata"]["uid"])
         await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
         if options.wait:
-            with leaving(f"the deletion of {session.namespace}/{name} continues without this command"):
+            with on_interrupt(f"the deletion of {session.namespace}/{name} continues without this command"):
                 await await_end(session, resource, labels)
         output.say(f"postgresqls.acid.zalan.do/{name} deleted")
         if archive:
@@ -78,7 +78,7 @@ async def _outlook(session: Session, name: str) -> DeletionPreview:
     return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 
-def _foretell(outlook: DeletionPreview) -> None:
+def _preview(outlook: DeletionPreview) -> None:
     """Print the objects that would be deleted or kept."""
     if outlook.blocked is not None:
         output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
@@ -106,5 +106,5 @@ async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]
             last_text = text
         return True if (resource is None or resource.metadata.uid != uid) and not left else None
 
-    cure = f"Check that the operator is running; pgherd status {name} shows what it is waiting for"
-    await until(gone, GONE_WITHIN, f"postgresql {name} still exists after {GONE_WITHIN:.0f} s. {cure}")
+    fix = f"Check that the operator is running; pgherd status {name} shows what it is waiting for"
+    await until(gone, GONE_WITHIN, f"postgresql {name} still exists after {GONE_WITHIN:.0f} s. {fix}")

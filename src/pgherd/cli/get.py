@@ -9,8 +9,8 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.client.objects import Object, age, at_path, bad_news, conditions_of
-from pgherd.client.recovery.expiry import told
+from pgherd.client.objects import Object, age, at_path, conditions_of, problem_messages
+from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.columns import POSTGRESQL_COLUMNS
@@ -42,7 +42,7 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
         for cluster in clusters:
-            if sentence := told(cluster):
+            if sentence := describe_clone(cluster):
                 output.note(f"{cluster['metadata']['name']} {sentence}")
 
 
@@ -69,7 +69,7 @@ def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
     if form is Format.WIDE:
         conditions = conditions_of(obj)
         ready = conditions.get("Ready", {})
-        cells += [ready.get("status", ""), "; ".join(bad_news(conditions))]
+        cells += [ready.get("status", ""), "; ".join(problem_messages(conditions))]
     return cells
 
 

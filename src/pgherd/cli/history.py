@@ -47,7 +47,7 @@ async def show(invocation: Invocation, name: str, options: HistoryOptions) -> No
         output.say("no changes recorded")
         return
     rows = [
-        [_moment(entry.began), sentences.reason(entry), sentences.summary(entry), _took(entry), _paused(entry)]
+        [_format_time(entry.began), sentences.reason(entry), sentences.summary(entry), _took(entry), _paused(entry)]
         for entry in entries
     ]
     output.table(["WHEN", "WHY", "WHAT", "TOOK", "NO WRITES FOR"], rows)
@@ -55,29 +55,31 @@ async def show(invocation: Invocation, name: str, options: HistoryOptions) -> No
 
 async def explain(invocation: Invocation, name: str, at: str, form: Format) -> None:
     """Explain the changes around a time, or the latest changes and everything that is held back."""
-    moment = read_time(at) if at else None
+    timestamp = read_time(at) if at else None
     async with invocation.reading() as session:
         entries = await _entries(session, name)
-    chosen = around(entries, moment) if moment else entries[-LAST:]
-    held_back = [] if moment else await _held_back(invocation, name)
+    chosen = around(entries, timestamp) if timestamp else entries[-LAST:]
+    held_back = [] if timestamp else await _held_back(invocation, name)
     if form.for_programs:
         output.data({"entries": msgspec.to_builtins(chosen), "heldBack": held_back}, form)
         return
     for entry in chosen:
-        _tell(entry, "" if moment else name)
+        _tell(entry, "" if timestamp else name)
     if not chosen:
-        output.say("no changes recorded" + (" around that time" if moment else ""))
+        output.say("no changes recorded" + (" around that time" if timestamp else ""))
     for sentence in held_back:
         output.say(sentence, style="yellow")
-    if not moment and not held_back:
+    if not timestamp and not held_back:
         output.say("nothing is held back")
 
 
-def around(entries: Sequence[Entry], moment: datetime) -> tuple[Entry, ...]:
+def around(entries: Sequence[Entry], timestamp: datetime) -> tuple[Entry, ...]:
     """The entries in progress at that time, or else the nearest entry before and after it."""
-    during = tuple(entry for entry in entries if entry.began <= moment and (not entry.ended or entry.ended >= moment))
-    before = [entry for entry in entries if entry.began <= moment][-1:]
-    after = [entry for entry in entries if entry.began > moment][:1]
+    during = tuple(
+        entry for entry in entries if entry.began <= timestamp and (not entry.ended or entry.ended >= timestamp)
+    )
+    before = [entry for entry in entries if entry.began <= timestamp][-1:]
+    after = [entry for entry in entries if entry.began > timestamp][:1]
     return during or (*before, *after)
 
 
@@ -91,8 +93,8 @@ async def _held_back(invocation: Invocation, name: str) -> list[str]:
     from pgherd.client.views.preview import look_ahead
 
     async with invocation.session() as session:
-        look = await look_ahead(session, name, "")
-    plan, manifest = look.planned.plan, look.planned.observed.manifest
+        result = await look_ahead(session, name, "")
+    plan, manifest = result.planned.plan, result.planned.observed.manifest
     if isinstance(manifest, ManifestError):
         return [f"manifest rejected: {fault}" for fault in manifest.faults]
     faults = dict.fromkeys(str(fault) for error in plan.faults for fault in error.faults)
@@ -100,14 +102,14 @@ async def _held_back(invocation: Invocation, name: str) -> list[str]:
         *(f"not applied: {fault}" for fault in faults),
         *(f"{blocked.what} is held back: {blocked.because}" for blocked in plan.blocked),
         *dict.fromkeys(f"waiting: {step.reason}" for step in plan.steps if isinstance(step, Wait)),
-        *(f"not seen: {sentence}" for sentence in look.blind),
+        *(f"not seen: {sentence}" for sentence in result.blind),
     ]
 
 
 def _tell(entry: Entry, name: str) -> None:
     """Print one entry. With the cluster's ``name``, a long entry only counts its steps without client impact."""
     reasons = tuple(sentences.reasons(entry)) or (sentences.reason(entry),)
-    output.say(f"{_moment(entry.began)}  {reasons[0]}", style="bold")
+    output.say(f"{_format_time(entry.began)}  {reasons[0]}", style="bold")
     for line in reasons[1:]:
         output.say(f"    {line}")
     counted = [step for step in entry.steps if not step.noticeable] if name and len(entry.steps) > MANY else []
@@ -125,8 +127,8 @@ def _tell(entry: Entry, name: str) -> None:
     output.say()
 
 
-def _moment(moment: datetime) -> str:
-    return f"{moment.astimezone():%Y-%m-%d %H:%M:%S}"
+def _format_time(timestamp: datetime) -> str:
+    return f"{timestamp.astimezone():%Y-%m-%d %H:%M:%S}"
 
 
 def _took(entry: Entry) -> str | None:

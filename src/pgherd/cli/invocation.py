@@ -32,8 +32,8 @@ def default_home() -> Path:
     Root uses :data:`SYSTEM_HOME`, because its pods run as a user who cannot enter root's home on Debian. If root
     already has a cluster in the XDG directory, that one is used.
     """
-    if folder := os.environ.get("PGHERD_HOME"):
-        return Path(folder).expanduser().absolute()
+    if directory := os.environ.get("PGHERD_HOME"):
+        return Path(directory).expanduser().absolute()
     if data := os.environ.get("XDG_DATA_HOME"):
         return Path(data).absolute() / "pgherd"
     own = Path.home().absolute() / ".local/share/pgherd"
@@ -86,9 +86,9 @@ class Invocation:
         metadata = manifest["metadata"]
         own = str(metadata.get("namespace") or "")
         if own and self.namespace and own != self.namespace:
-            cure = f"omit --namespace, or remove the namespace from the manifest of {metadata['name']}"
+            fix = f"omit --namespace, or remove the namespace from the manifest of {metadata['name']}"
             raise PgherdError(
-                f"the manifest's namespace {own} conflicts with --namespace {self.namespace}. To fix: {cure}"
+                f"the manifest's namespace {own} conflicts with --namespace {self.namespace}. To fix: {fix}"
             )
         return own or self.namespace or usual
 
@@ -99,7 +99,7 @@ class Invocation:
 
         kube = await connect(self.chosen, self.context)
         try:
-            with self._with_cure():
+            with self._with_fix():
                 yield Session(kube, self.namespace or kube.namespace)
         finally:
             await kube.close()
@@ -110,11 +110,11 @@ class Invocation:
         from pgherd.kube.plain_connection import reader
 
         async with reader(self.chosen, self.context) as (kube, namespace):
-            with self._with_cure():
+            with self._with_fix():
                 yield ReadingSession(kube, self.namespace or namespace)
 
     @contextmanager
-    def _with_cure(self) -> Iterator[None]:
+    def _with_fix(self) -> Iterator[None]:
         try:
             yield
         except Unreachable as error:

@@ -48,8 +48,8 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         try:
             done = await execute(session.kube, PODS.at(session.namespace, pod), command)
         except KubernetesError as error:
-            cure = f"pgherd logs {name} --member {pod} --previous shows the container's log"
-            raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {cure}") from None
+            fix = f"pgherd logs {name} --member {pod} --previous shows the container's log"
+            raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {fix}") from None
     if done.exit_code:
         raise PgherdError(f"{pod}: {done.stderr.decode('utf-8', 'replace').strip().partition('ERROR root: ')[2]}")
     for line in done.stdout.decode("utf-8", "replace").splitlines():

@@ -13,22 +13,22 @@ from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
 BYTES = "SELECT sum(pg_database_size(oid)) + (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
-ROOM = 1.25
+MIN_SIZE_FACTOR = 1.25
 """Minimum size of the new volume, relative to current use."""
 
 
 async def move(invocation: Invocation, name: str, request: OperationRequest) -> None:
     """Request the move. Raises PgherdError if the data would not fit."""
     async with invocation.session() as session:
-        await _require_room(session, name)
+        await _require_disk_space(session, name)
     await ask(invocation, name, request)
 
 
-async def _require_room(session: Session, name: str) -> None:
+async def _require_disk_space(session: Session, name: str) -> None:
     size: str = (await find(session, name))["spec"]["volume"]["size"]
     members = await look(session, name)
     (used,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
-    if int(used) * ROOM > parse(size):
+    if int(used) * MIN_SIZE_FACTOR > parse(size):
         raise PgherdError(
             f"databases and WAL use {readable(int(used))}, but spec.volume.size is {size}. To fix: choose a size at"
             " least 25% above current use"

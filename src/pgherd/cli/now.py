@@ -9,7 +9,7 @@ from pgherd.client.operations.requests import go_on
 from pgherd.client.views.overview import find
 
 
-async def let_go_on(invocation: Invocation, name: str, *, yes: bool, dry_run: bool) -> None:
+async def run_pending(invocation: Invocation, name: str, *, yes: bool, dry_run: bool) -> None:
     """Show the steps, ask for confirmation, and approve them."""
     async with invocation.session() as session:
         resource = await find(session, name)

@@ -12,7 +12,7 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.polling import leaving
+from pgherd.cli.polling import on_interrupt
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
 from pgherd.client.session import Session
@@ -29,7 +29,7 @@ PAUSE = 0.3
 TAKEN_UP_WITHIN = 20.0
 """Seconds before warning that no operator has picked up the operation."""
 
-WHO_WAITS = "While writes pause, pooler clients wait and all other sessions are disconnected."
+PAUSE_IMPACT = "While writes pause, pooler clients wait and all other sessions are disconnected."
 CONSEQUENCES = {
     "Switchover": "Sessions on the primary are disconnected, and writes pause for a few seconds.",
     "Restart": "Sessions on restarting members are disconnected. Writes pause while the primary restarts.",
@@ -37,7 +37,7 @@ CONSEQUENCES = {
     "Rebuild": "Its data is deleted and copied again. Until then, the cluster has one replica fewer.",
     "Pause": "There will be no automatic failover until you run pgherd resume.",
     "Resume": "Automatic failover will be enabled again.",
-    "Revert": f"All writes since the upgrade or restore will be lost. {WHO_WAITS}",
+    "Revert": f"All writes since the upgrade or restore will be lost. {PAUSE_IMPACT}",
     "Confirm": "The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
     "Move": "Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
     "Backup": "The only impact is disk load on the member that takes the backup.",
@@ -78,7 +78,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
                 output.note(sentence, style="yellow")
         manifest = requests.wish(session, name, request.action, {"to": to, "member": member, "role": request.role})
         if request.dry_run:
-            is_possible = await _foretell(session, name, manifest)
+            is_possible = await _preview(session, name, manifest)
             if request.action == "Failover" and is_possible:
                 output.say(_loss(members, to))
             return
@@ -92,7 +92,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             await follow(session, operation)
 
 
-async def _foretell(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
+async def _preview(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
     """Print the operation's steps without requesting it. Returns False if it would do nothing."""
     from pgherd.client.views.preview import Supposition, look_ahead
 
@@ -126,7 +126,7 @@ async def follow(session: Session, operation: PostgresOperation) -> PostgresOper
     """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
     what = "the check" if operation.spec.arguments.get("check") else operation.spec.action
     shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
-    with leaving(f"{what} continues without this command; {shown}"):
+    with on_interrupt(f"{what} continues without this command; {shown}"):
         return await _follow(session, operation)
 
 

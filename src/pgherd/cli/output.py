@@ -99,12 +99,12 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
             console().print(text)
 
 
-def _fitted(lines: Sequence[Sequence[str]], widths: Sequence[int], room: int) -> list[int]:
+def _fitted(lines: Sequence[Sequence[str]], widths: Sequence[int], available: int) -> list[int]:
     """Shrink the widest columns until the table fits, but never below their longest word."""
     words = [max(len(word) for cell in column for word in cell.split() or ("",)) for column in zip(*lines, strict=True)]
     least = [min(width, max(word, UNFOLDED)) for width, word in zip(widths, words, strict=True)]
     fitted = list(widths)
-    while sum(fitted) + GAP * (len(fitted) - 1) > room:
+    while sum(fitted) + GAP * (len(fitted) - 1) > available:
         spare = [column for column, width in enumerate(fitted) if width > least[column]]
         if not spare:
             break

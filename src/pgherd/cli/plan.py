@@ -48,13 +48,13 @@ async def show_one(
     session: Session, name: str, options: PlanOptions, patch: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
     """Print what the operator would do now, or after a merge patch of the manifest, and return it as plain data."""
-    return await show_supposed(session, name, options, Supposition(now=options.now, patch=patch))
+    return await show_scenario(session, name, options, Supposition(now=options.now, patch=patch))
 
 
-async def show_supposed(session: Session, name: str, options: PlanOptions, supposed: Supposition) -> dict[str, Any]:
-    """Print what the operator would do after the action that is ``supposed``, and return it as plain data."""
-    look = await look_ahead(session, name, options.configuration, supposed)
-    facts = await facts_of(session, look, options)
+async def show_scenario(session: Session, name: str, options: PlanOptions, scenario: Supposition) -> dict[str, Any]:
+    """Print what the operator would do after the action that is ``scenario``, and return it as plain data."""
+    result = await look_ahead(session, name, options.configuration, scenario)
+    facts = await facts_of(session, result, options)
     _show(facts, options)
     return facts
 
@@ -81,10 +81,10 @@ async def preview(invocation: Invocation, name: str, files: Sequence[str], optio
 
 async def preview_one(session: Session, manifest: Mapping[str, Any], options: PlanOptions) -> dict[str, Any]:
     """Print the forecast for one manifest in the session's namespace, and return it as plain data."""
-    look = await look_ahead(
+    result = await look_ahead(
         session, manifest["metadata"]["name"], options.configuration, Supposition(manifest=manifest, now=options.now)
     )
-    facts = await facts_of(session, look, options)
+    facts = await facts_of(session, result, options)
     _show(facts, options)
     return facts
 
@@ -110,14 +110,14 @@ def _show(facts: dict[str, Any], options: PlanOptions) -> None:
         _print(facts, options)
 
 
-async def facts_of(session: Session, look: LookAhead, options: PlanOptions) -> dict[str, Any]:
+async def facts_of(session: Session, result: LookAhead, options: PlanOptions) -> dict[str, Any]:
     """The forecast as plain data. ``pass`` numbers the operator's passes. At most one step per pass affects clients."""
     detailed = options.reasons or options.form.for_programs
-    plan, ahead = look.planned.plan, look.forecast
+    plan, ahead = result.planned.plan, result.forecast
     steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
     return {
         "cluster": str(plan.cluster),
-        "configuration": look.configuration,
+        "configuration": result.configuration,
         "steps": [
             {
                 "number": number,
@@ -134,20 +134,21 @@ async def facts_of(session: Session, look: LookAhead, options: PlanOptions) -> d
             for number, forecast in enumerate(steps, 1)
         ],
         **_totals(replace(ahead, steps=steps)),
-        "atOnce": _totals(look.at_once) if look.at_once is not None else None,
+        "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
             {"what": blocked.what, "because": blocked.because}
             for blocked in (ahead.blocked if ahead.steps else plan.blocked)
         ],
         "waitsFor": list(dict.fromkeys(step.reason for step in plan.steps if isinstance(step, Wait))),
-        "refused": isinstance(look.planned.observed.manifest, ManifestError),
-        "faults": _faults(look, plan),
-        "notices": [notice.message for notice in look.planned.advice],
+        "refused": isinstance(result.planned.observed.manifest, ManifestError),
+        "faults": _faults(result, plan),
+        "notices": [notice.message for notice in result.planned.advice],
         "heldParameters": {
-            fault.path: str(fault) for fault in (look.planned.context.held_parameters if look.planned.context else ())
+            fault.path: str(fault)
+            for fault in (result.planned.context.held_parameters if result.planned.context else ())
         },
-        "notHandled": list(look.planned.unhandled),
-        "notSeen": [*look.blind, *look.forecast.unforeseen],
+        "notHandled": list(result.planned.unhandled),
+        "notSeen": [*result.blind, *result.forecast.unforeseen],
     }
 
 
@@ -174,8 +175,8 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"
 
 
-def _faults(look: LookAhead, plan: Plan) -> list[str]:
-    manifest = look.planned.observed.manifest
+def _faults(result: LookAhead, plan: Plan) -> list[str]:
+    manifest = result.planned.observed.manifest
     errors = [*([manifest] if isinstance(manifest, ManifestError) else []), *plan.faults]
     return list(dict.fromkeys(str(fault) for error in errors for fault in error.faults))
 

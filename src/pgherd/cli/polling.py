@@ -22,7 +22,7 @@ T = TypeVar("T")
 PAUSE, LONG_PAUSE = 0.3, 1.0
 
 
-async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str) -> T:
+async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str) -> T:
     """Poll until the result is not None. Raises PgherdError with ``otherwise`` on timeout.
 
     An unreachable or overloaded server is retried.
@@ -32,7 +32,7 @@ async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwi
     trouble = ""
     while loop.time() < end:
         try:
-            if (answer := await look()) is not None:
+            if (answer := await poll()) is not None:
                 return answer
             trouble = ""
         except (Unreachable, Overloaded) as error:
@@ -41,7 +41,7 @@ async def until(look: Callable[[], Awaitable[T | None]], seconds: float, otherwi
     raise PgherdError(f"{otherwise}{trouble}")
 
 
-async def tell_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
+async def report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
     """Print the progress of the operator and the members until ``reached`` is true. There is no timeout."""
     said: set[str] = set()
     while True:
@@ -64,7 +64,7 @@ async def is_ready(session: Session, cluster: str) -> bool:
 
 
 @contextmanager
-def leaving(sentence: str, ended_by: type[BaseException] = asyncio.CancelledError) -> Iterator[None]:
+def on_interrupt(sentence: str, ended_by: type[BaseException] = asyncio.CancelledError) -> Iterator[None]:
     """Print the sentence if ``ended_by`` aborts the block. By default, that is an interrupt by the user."""
     try:
         yield

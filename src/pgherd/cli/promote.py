@@ -11,7 +11,7 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import follow
-from pgherd.cli.polling import leaving, tell_until
+from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -65,7 +65,9 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
-        with leaving(f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException):
+        with on_interrupt(
+            f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException
+        ):
             await _set_source(session, name, other)
             await _wait(session, name, "t", f"follows {other}")
             await _set_source(session, other, None)
@@ -101,8 +103,8 @@ async def _wait(session: Session, name: str, in_recovery: str, what: str) -> Non
         output.say(f"{members.leader.name} {what}")
         return True
 
-    with leaving(f"the operator continues without this command, until {session.namespace}/{name} {what}"):
-        await tell_until(session, name, reached)
+    with on_interrupt(f"the operator continues without this command, until {session.namespace}/{name} {what}"):
+        await report_until(session, name, reached)
 
 
 async def _is_in_recovery(session: Session, pod: str, user: str) -> str:

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.client.objects import Object
-from pgherd.client.recovery.expiry import here, moment_of
-from pgherd.client.recovery.lost_database import bring_database, find_database
-from pgherd.client.recovery.lost_table import bring_table, find_table
+from pgherd.client.recovery.expiry import clone_time, local_time
+from pgherd.client.recovery.lost_database import find_database, recover_database
+from pgherd.client.recovery.lost_table import find_table, recover_table
 from pgherd.client.recovery.temporary_clone import usual_name
 from pgherd.client.recovery.transfer import Server, server
 from pgherd.client.session import Session
@@ -18,7 +18,7 @@ from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
-USUAL = "postgres"
+DEFAULT_DATABASE = "postgres"
 """Default database of a table."""
 
 
@@ -38,31 +38,31 @@ async def recover(invocation: Invocation, name: str, options: RecoverOptions) ->
     async with invocation.session() as session:
         await find(session, name)
         clone = await find(session, options.clone or usual_name(name))
-        moment_of(clone)
+        clone_time(clone)
         if (source := clone["spec"]["clone"]["cluster"]) != name:
             raise PgherdError(f"{clone['metadata']['name']} is a clone of {source}, not of {name}")
-        database = (options.database if options.table else "") or USUAL
+        database = (options.database if options.table else "") or DEFAULT_DATABASE
         past = await server(session, clone["metadata"]["name"], database)
-        living = await server(session, name, database)
+        live = await server(session, name, database)
         if options.table:
-            await _table(session, (past, living), options, clone)
+            await _table(session, (past, live), options, clone)
         else:
-            await _database(session, (past, living), options, clone)
+            await _database(session, (past, live), options, clone)
 
 
 async def _table(session: Session, servers: tuple[Server, Server], options: RecoverOptions, clone: Object) -> None:
-    past, living = servers
-    moment = moment_of(clone)
-    table = await find_table(past, living, options.table, moment)
-    where = f"{table.origin} as of {here(moment)} ({readable(table.size)})"
+    past, live = servers
+    timestamp = clone_time(clone)
+    table = await find_table(past, live, options.table, timestamp)
+    where = f"{table.origin} as of {local_time(timestamp)} ({readable(table.size)})"
     if table.beside:
         output.note(f"{table.origin} exists and is not changed; the recovered table is named {table.name}")
     if options.dry_run:
-        output.say(f"{where} would be copied into {living.cluster} as {table.name}")
+        output.say(f"{where} would be copied into {live.cluster} as {table.name}")
         return
-    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {table.name}?", yes=options.yes)
-    brought = await bring_table(past, living, table)
-    output.say(f"{table.name} is in {living.cluster}, as it was at {here(moment)}")
+    confirm(f"Copy {where} into {session.namespace}/{live.cluster} as {table.name}?", yes=options.yes)
+    brought = await recover_table(past, live, table)
+    output.say(f"{table.name} is in {live.cluster}, as it was at {local_time(timestamp)}")
     if table.beside:
         output.say("it has no foreign keys or triggers, so it is independent of the current table")
     for statement, words in brought.links:
@@ -72,28 +72,28 @@ async def _table(session: Session, servers: tuple[Server, Server], options: Reco
         output.note(f"it is no longer in {publication}. To fix: ALTER PUBLICATION {publication} ADD TABLE {table.name}")
     if brought.views:
         output.note(f"dependent views are missing: {', '.join(brought.views)}")
-        output.note(f"  {command(living.cluster, options, brought.views[0])} recovers the first")
+        output.note(f"  {command(live.cluster, options, brought.views[0])} recovers the first")
 
 
 def command(cluster: str, options: RecoverOptions, table: str) -> str:
     """The command that recovers another table from the same clone and database."""
-    options = {"--table": table, "--dbname": options.database, "--from": options.clone}
-    words = [word for name, value in options.items() if value for word in (name, value)]
+    flags = {"--table": table, "--dbname": options.database, "--from": options.clone}
+    words = [word for name, value in flags.items() if value for word in (name, value)]
     return shlex.join(["pgherd", "recover", cluster, *words])
 
 
 async def _database(session: Session, servers: tuple[Server, Server], options: RecoverOptions, clone: Object) -> None:
-    past, living = servers
-    moment = moment_of(clone)
-    database = await find_database(past, living, options.database, moment)
-    where = f"database {database.name} as of {here(moment)} ({readable(database.size)})"
+    past, live = servers
+    timestamp = clone_time(clone)
+    database = await find_database(past, live, options.database, timestamp)
+    where = f"database {database.name} as of {local_time(timestamp)} ({readable(database.size)})"
     if database.beside:
         output.note(f"database {database.name} exists and is not changed; the recovered one gets another name")
     if options.dry_run:
-        output.say(f"{where} would be copied into {living.cluster} as {database.place}")
+        output.say(f"{where} would be copied into {live.cluster} as {database.place}")
         return
-    confirm(f"Copy {where} into {session.namespace}/{living.cluster} as {database.place}?", yes=options.yes)
-    name = await bring_database(past, living, database)
-    output.say(f"database {name} is in {living.cluster}, as it was at {here(moment)}")
+    confirm(f"Copy {where} into {session.namespace}/{live.cluster} as {database.place}?", yes=options.yes)
+    name = await recover_database(past, live, database)
+    output.say(f"database {name} is in {live.cluster}, as it was at {local_time(timestamp)}")
     if name != database.name:
         output.say("to swap them, disconnect all clients from both and use ALTER DATABASE … RENAME TO …")

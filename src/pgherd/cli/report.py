@@ -194,10 +194,10 @@ def _write(path: Path, files: Mapping[str, str]) -> None:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except OSError as error:
         raise PgherdError(f"{path}: {error.strerror}. To fix: name another file with --file") from None
-    folder = path.name.removesuffix(".tar.gz")
+    directory = path.name.removesuffix(".tar.gz")
     with os.fdopen(descriptor, "wb") as stream, tarfile.open(fileobj=stream, mode="w:gz") as archive:
         for name, text in sorted(files.items()):
             content = text.encode("utf-8", "replace")
-            entry = tarfile.TarInfo(f"{folder}/{name}")
+            entry = tarfile.TarInfo(f"{directory}/{name}")
             entry.size, entry.mode, entry.mtime = len(content), 0o600, int(datetime.now(UTC).timestamp())
             archive.addfile(entry, io.BytesIO(content))

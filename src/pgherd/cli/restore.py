@@ -13,7 +13,7 @@ from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
-from pgherd.cli.polling import is_ready, leaving, tell_until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.objects import Object
 from pgherd.client.recovery.archive import archive_content
@@ -49,31 +49,34 @@ async def startable(session: Session, source: Object) -> tuple[Object, Sequence[
     return usable, left_out
 
 
-async def restore(invocation: Invocation, name: str, wish: Restore) -> None:
+async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     """Create the new cluster. Raises PgherdError if the archive does not cover the time."""
-    moment = read_time(wish.at)
+    timestamp = read_time(options.at)
     async with invocation.session() as session:
         source = await find(session, name)
-        require(moment, await restorable_with(session, name, moment))
+        require(timestamp, await restorable_with(session, name, timestamp))
         content = await archive_content(session, name)
         usable, _ = await startable(session, source)
-        manifest = at_moment(with_archived_version(usable, content), moment, wish.name or name_of_copy(name, "-then"))
-        if wish.dry_run:
+        manifest = at_moment(
+            with_archived_version(usable, content), timestamp, options.name or name_of_copy(name, "-then")
+        )
+        if options.dry_run:
             output.data(manifest, Format.YAML)
             return
         new = manifest["metadata"]["name"]
         if new == name or await session.kube.find(POSTGRESQLS.of(manifest)) is not None:
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
         confirm(
-            f"Create {session.namespace}/{new} with the data of {name} at {moment:%Y-%m-%d %H:%M:%S%z}?", yes=wish.yes
+            f"Create {session.namespace}/{new} with the data of {name} at {timestamp:%Y-%m-%d %H:%M:%S%z}?",
+            yes=options.yes,
         )
         await send(session.kube, as_new(manifest))
         output.note(f"postgresql {session.namespace}/{new} is being created; {name} is not changed")
-        if wish.wait:
-            with leaving(f"the restore continues without this command; pgherd status {new} shows the progress"):
-                await tell_until(session, new, partial(is_ready, session, new))
-    if wish.wait:
-        output.say(f"{new} is restored to {moment:%Y-%m-%d %H:%M:%S%z} and accepts writes")
+        if options.wait:
+            with on_interrupt(f"the restore continues without this command; pgherd status {new} shows the progress"):
+                await report_until(session, new, partial(is_ready, session, new))
+    if options.wait:
+        output.say(f"{new} is restored to {timestamp:%Y-%m-%d %H:%M:%S%z} and accepts writes")
     else:
         output.say(f"watch    pgherd status {new}")
     output.say(f"connect  pgherd psql {new}")

@@ -23,7 +23,7 @@ from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
-from pgherd.cli.polling import is_ready, leaving, tell_until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.restore import beside
 from pgherd.client.session import Session
@@ -51,30 +51,30 @@ class DumpRestore:
     dry_run: bool = False
 
 
-async def restore(invocation: Invocation, name: str, wish: DumpRestore) -> None:
+async def restore(invocation: Invocation, name: str, options: DumpRestore) -> None:
     """Create the cluster and restore the dump. Raises PgherdError with the Job's log on failure."""
     async with invocation.session() as session:
         source = await find(session, name)
         jobs = await session.kube.list(CRON_JOBS.whole(), Selection(session.namespace))
         job = backup_job(jobs, name)
-        new = wish.name or name_of_copy(name, "-dump")
+        new = options.name or name_of_copy(name, "-dump")
         manifest = beside(source, new)
-        if wish.dry_run:
+        if options.dry_run:
             output.data(manifest, Format.YAML)
             return
         if new == name or await session.kube.find(POSTGRESQLS.at(session.namespace, new)) is not None:
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
-        confirm(f"Create {session.namespace}/{new} with the {wish.dump} logical backup of {name}?", yes=wish.yes)
+        confirm(f"Create {session.namespace}/{new} with the {options.dump} logical backup of {name}?", yes=options.yes)
         await send(session.kube, as_new(manifest))
         output.say(f"postgresql {session.namespace}/{new} is being created")
-        with leaving(f"{new} stays empty: the dump was not restored. To fix: pgherd delete {new}", BaseException):
-            await tell_until(session, new, partial(is_ready, session, new))
+        with on_interrupt(f"{new} stays empty: the dump was not restored. To fix: pgherd delete {new}", BaseException):
+            await report_until(session, new, partial(is_ready, session, new))
             statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, new))
-            restoring = restoring_job(job, new, _password(statefulset), wish.dump)
+            restoring = restoring_job(job, new, _password(statefulset), options.dump)
             await session.kube.create(JOBS, restoring)
         title = f"Job {restoring['metadata']['name']}"
         output.say(f"{title} restores the dump")
-        with leaving(f"{title} continues without this command"):
+        with on_interrupt(f"{title} continues without this command"):
             await _follow(session, restoring, new)
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
 
@@ -145,14 +145,14 @@ async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
                 (told,) = progress
                 output.note(f"  {told}")
         if outcome == "Failed":
-            cure = f"To fix: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
+            fix = f"To fix: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
             words = "\n".join(lines[-LAST_LINES:])
-            raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {cure}{words}")
+            raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {fix}{words}")
         if outcome:
             if not any(RESTORED.search(line) for line in lines):
                 image = container.get("image", "")
-                cure = f"set logical_backup_docker_image to pgherd/postgres, pgherd delete {target}, and restore again"
-                raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. To fix: {cure}")
+                fix = f"set logical_backup_docker_image to pgherd/postgres, pgherd delete {target}, and restore again"
+                raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. To fix: {fix}")
             return
         await asyncio.sleep(PAUSE)
 

@@ -7,10 +7,10 @@ from datetime import UTC
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import WHO_WAITS, follow
+from pgherd.cli.operations import PAUSE_IMPACT, follow
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests
-from pgherd.client.recovery.expiry import here
+from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
 from pgherd.client.recovery.timestamps import read_time
@@ -23,25 +23,25 @@ STARTS_WITHIN, PAUSE = 60.0, 1.0
 """Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
 
 
-async def turn_back(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool) -> None:
+async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool) -> None:
     """Check the restore, ask for confirmation, and follow it. Raises PgherdError if it is not possible."""
-    moment = read_time(at)
+    timestamp = read_time(at)
     async with invocation.session() as session:
         source = await find(session, name)
-        require(moment, await restorable_with(session, name, moment))
-        arguments = {"at": moment.astimezone(UTC).isoformat()}
+        require(timestamp, await restorable_with(session, name, timestamp))
+        arguments = {"at": timestamp.astimezone(UTC).isoformat()}
         check = requests.wish(session, name, "Restore", {**arguments, "check": "true"})
         await follow(session, await requests.request(session, name, check))
         _, left_out = await startable(session, source)
-        output.note(f"Writes after {here(moment)} will not be in {name}. The replicas will be reinitialized.")
+        output.note(f"Writes after {local_time(timestamp)} will not be in {name}. The replicas will be reinitialized.")
         output.note(
             f"The primary keeps the current data: pgherd restore {name} --back returns to it, --confirm deletes it."
         )
         if dry_run:
             return
-        question = f"Restore {session.namespace}/{name} on {session.server} to {here(moment)}?"
+        question = f"Restore {session.namespace}/{name} on {session.server} to {local_time(timestamp)}?"
         has_primary = await _has_primary(session, name)
-        meanwhile = f"Clients can work until the restored data is ready. {WHO_WAITS}" if has_primary else ""
+        meanwhile = f"Clients can work until the restored data is ready. {PAUSE_IMPACT}" if has_primary else ""
         confirm(f"{question} {meanwhile}".strip(), yes=yes)
         if left_out:
             patch = {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}}

@@ -17,7 +17,7 @@ from pgherd.main import Options
 from pgherd.main import run as operator
 
 PAUSE = 0.2
-USUAL = Path.home() / ".kube/config"
+DEFAULT_KUBECONFIG = Path.home() / ".kube/config"
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,9 @@ def operate(invocation: Invocation, patience: float, options: RunOptions) -> Non
     """Run until a signal comes or leadership is lost."""
     set_up(debug=options.debug, as_json=log_form(os.environ))
     kubeconfig = str(invocation.chosen) if invocation.chosen else None
-    if "outofcluster" in options.flags and not (kubeconfig or os.environ.get("KUBECONFIG") or USUAL.is_file()):
+    if "outofcluster" in options.flags and not (
+        kubeconfig or os.environ.get("KUBECONFIG") or DEFAULT_KUBECONFIG.is_file()
+    ):
         raise PgherdError("-outofcluster: no kubeconfig found. Pass -kubeconfig, or set KUBECONFIG")
     environment = dict(os.environ)
     if invocation.namespace:

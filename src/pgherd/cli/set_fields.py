@@ -45,12 +45,12 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     Raises PgherdError for invalid values.
     """
     resource = await find(session, name)
-    wanted = merged(resource, patch)
-    if wanted == resource:
+    desired = merged(resource, patch)
+    if desired == resource:
         output.say(f"postgresql {session.namespace}/{name} already has these values")
         return
     config = await readable(session)
-    known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, wanted))
+    known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, desired))
     if faults := [str(fault) for fault in new if fault not in known]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     facts = await show_one(session, name, PlanOptions(), patch)

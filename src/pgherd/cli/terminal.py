@@ -94,10 +94,10 @@ def _print(data: bytes) -> None:
 def _raw_terminal() -> Iterator[None]:
     """Pass every key, including Ctrl-C, to the command. Always restores the terminal afterwards."""
     descriptor = sys.stdin.fileno()
-    former = termios.tcgetattr(descriptor)
+    previous = termios.tcgetattr(descriptor)
     try:
         # The default, TCSAFLUSH, would discard typed-ahead input.
         tty.setraw(descriptor, termios.TCSADRAIN)
         yield
     finally:
-        termios.tcsetattr(descriptor, termios.TCSADRAIN, former)
+        termios.tcsetattr(descriptor, termios.TCSADRAIN, previous)

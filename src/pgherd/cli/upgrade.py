@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import WHO_WAITS, OperationRequest, ask, follow
-from pgherd.cli.plan import PlanOptions, show_supposed
+from pgherd.cli.operations import PAUSE_IMPACT, OperationRequest, ask, follow
+from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.psql import primary
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
@@ -65,9 +65,9 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             return
         if not target.only_check:
             for each in names:
-                await _foretell(session, each, target)
+                await _preview(session, each, target)
             question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
-            confirm(f"{question} Nothing stops before every check has passed. {WHO_WAITS}", yes=target.yes)
+            confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
         for each in names:
             await find(session, each)
             if name == "":
@@ -79,16 +79,16 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
                 await _upgrade(session, each, target)
 
 
-async def _foretell(session: Session, name: str, target: Target) -> None:
+async def _preview(session: Session, name: str, target: Target) -> None:
     """Print the steps and the write pause. A failed forecast does not block the upgrade."""
-    supposed = Supposition(
+    scenario = Supposition(
         patch={"spec": {"postgresql": {"version": target.version}}},
         operation=requests.as_operation(requests.wish(session, name, "Upgrade", target.arguments()))
         if target.logical
         else None,
     )
     try:
-        await show_supposed(session, name, PlanOptions(), supposed)
+        await show_scenario(session, name, PlanOptions(), scenario)
     except PgherdError as error:
         output.note(f"cannot preview the upgrade of {name}: {error}", style="yellow")
 
@@ -101,7 +101,7 @@ async def _below(session: Session, version: str) -> list[str]:
 
 
 async def _upgrade(session: Session, name: str, target: Target) -> None:
-    former = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
+    previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
     if target.logical:
         # Created first, so that the operator does not create its own. It waits for the new version.
         await requests.request(session, name, requests.wish(session, name, "Upgrade", target.arguments()))
@@ -111,7 +111,7 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
     deadline = loop.time() + TAKEN_UP_WITHIN
     while loop.time() < deadline:
         for operation in await requests.of_cluster(session, name):
-            if operation.metadata.name not in former and _upgrades_to(operation, target.version):
+            if operation.metadata.name not in previous and _upgrades_to(operation, target.version):
                 await follow(session, operation)
                 return
         await asyncio.sleep(PAUSE)
@@ -122,47 +122,47 @@ def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
     return operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
 
 
-def _former_data(members: Members) -> PreviousData | None:
+def _previous_data(members: Members) -> PreviousData | None:
     """The previous data kept by the leader or, without a leader, by any member."""
     leader = members.leader.name if members.leader else ""
     annotations = (pod.metadata.annotations for pod in members.pods if leader in ("", pod.metadata.name))
     return next(filter(None, map(read_previous_data, annotations)), None)
 
 
-async def go_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool = False) -> None:
+async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool = False) -> None:
     """Show the data loss, ask for confirmation, and roll back."""
     request = OperationRequest("Revert", yes=yes, dry_run=dry_run)
     async with invocation.session() as session:
         members = await look(session, name)
-        former = _former_data(members)
+        previous = _previous_data(members)
         if members.leader is None or not members.leader.healthy:
-            _tell_unknown_loss(name, former)
-        elif former is not None and former.follow and not dry_run:
+            _tell_unknown_loss(name, previous)
+        elif previous is not None and previous.follow and not dry_run:
             place = f"{session.namespace}/{name} on {session.server}"
             question = f"Roll {place} back to the previous version? No rows are lost; writes pause for a few seconds."
             confirm(question, yes=yes)
             await follow(session, await requests.request(session, name, requests.wish(session, name, "Revert", {})))
             return
-        elif former is None or not former.follow:
-            await _tell_loss(session, await primary(session, name, members), members.superuser, former)
+        elif previous is None or not previous.follow:
+            await _tell_loss(session, await primary(session, name, members), members.superuser, previous)
     await ask(invocation, name, request)
 
 
-def _tell_unknown_loss(name: str, former: PreviousData | None) -> None:
+def _tell_unknown_loss(name: str, previous: PreviousData | None) -> None:
     """Warn about data loss when no primary can report its writes."""
-    if former is not None and former.state and not former.follow:
-        output.say(f"The previous version has every row up to this event: {former.state}.")
+    if previous is not None and previous.state and not previous.follow:
+        output.say(f"The previous version has every row up to this event: {previous.state}.")
     output.say(f"{name} has no running primary, so later writes cannot be listed. The rollback loses all of them.")
 
 
-async def _tell_loss(session: Session, leader: str, superuser: str, former: PreviousData | None) -> None:
+async def _tell_loss(session: Session, leader: str, superuser: str, previous: PreviousData | None) -> None:
     """Print the writes that a rollback loses, according to the primary's statistics."""
     written = []
     for database in await rows(session, leader, superuser, DATABASES):
         written += await rows(session, leader, superuser, WRITTEN, json.loads(database))
     (since,) = await rows(session, leader, superuser, COUNTED_SINCE)
-    if former is not None and former.state:
-        output.say(f"The previous version has every row up to this event: {former.state}.")
+    if previous is not None and previous.state:
+        output.say(f"The previous version has every row up to this event: {previous.state}.")
     output.say(f"The rollback loses these writes, as counted by {leader}:")
     for line in written or ["none in user tables"]:
         output.say(f"  {line}")

@@ -24,7 +24,7 @@ def conditions_of(obj: Object) -> dict[str, Object]:
     return {str(condition.get("type")): condition for condition in conditions or ()}
 
 
-def bad_news(conditions: Mapping[str, Object]) -> list[str]:
+def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
     """Messages of the conditions that indicate a problem."""
     good_statuses = {
         "Ready": "True",

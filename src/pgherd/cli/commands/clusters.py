@@ -65,7 +65,7 @@ def run_now(
     """Run pending changes now, without waiting for a maintenance window or for approval."""
     from pgherd.cli import now as now_
 
-    run(now_.let_go_on(invocation_of(context), name, yes=yes, dry_run=dry_run))
+    run(now_.run_pending(invocation_of(context), name, yes=yes, dry_run=dry_run))
 
 
 def delete(

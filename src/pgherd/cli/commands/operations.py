@@ -89,9 +89,9 @@ def rebuild(  # noqa: PLR0913 - the parameters of a command are its options
     dry_run: DryRun = False,
 ) -> None:
     """Reinitialize a replica from the primary."""
-    if not (wanted := one_member(member, as_option)):
+    if not (desired := one_member(member, as_option)):
         raise typer.BadParameter("pass the number or name of the replica to reinitialize", param_hint="MEMBER")
-    _operate(context, name, "Rebuild", member=wanted, yes=yes, wait=wait, dry_run=dry_run)
+    _operate(context, name, "Rebuild", member=desired, yes=yes, wait=wait, dry_run=dry_run)
 
 
 def pause(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
@@ -137,7 +137,7 @@ def upgrade(  # noqa: PLR0913 - the parameters of a command are its options
             )
         )
     elif back:
-        run(upgrade_.go_back(invocation, name, yes=yes))
+        run(upgrade_.roll_back(invocation, name, yes=yes))
     else:
         _operate(context, name, "Confirm", yes=yes)
 
@@ -168,10 +168,10 @@ def move(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True
     run(move_.move(invocation_of(context), name, request))
 
 
-def _operate(context: typer.Context, name: str, action: str, **wish: Any) -> None:
+def _operate(context: typer.Context, name: str, action: str, **options: Any) -> None:
     from pgherd.cli import operations
 
-    run(operations.ask(invocation_of(context), name, operations.OperationRequest(action, **wish)))
+    run(operations.ask(invocation_of(context), name, operations.OperationRequest(action, **options)))
 
 
 def add_to(app: typer.Typer) -> None:

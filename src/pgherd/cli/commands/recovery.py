@@ -46,7 +46,7 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     if back:
         from pgherd.cli import upgrade
 
-        run(upgrade.go_back(invocation_of(context), name, yes=yes, dry_run=dry_run))
+        run(upgrade.roll_back(invocation_of(context), name, yes=yes, dry_run=dry_run))
         return
     if keep:
         from pgherd.cli import operations
@@ -57,7 +57,7 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     if in_place:
         from pgherd.cli import restore_in_place
 
-        run(restore_in_place.turn_back(invocation_of(context), name, at, yes=yes, dry_run=dry_run))
+        run(restore_in_place.restore(invocation_of(context), name, at, yes=yes, dry_run=dry_run))
         return
     if dump:
         from pgherd.cli import restore_from_dump

@@ -16,32 +16,32 @@ from pgherd.cli.output import note
 from pgherd.errors import LocalError
 
 
-def down(folder: Path) -> None:
+def down(directory: Path) -> None:
     """Stop the operator, localkube and the pods, including processes orphaned by an earlier kill."""
-    home = Home(folder)
+    home = Home(directory)
     if home.settings is None:
-        note(f"nothing to stop: there is no local cluster in {folder}")
+        note(f"nothing to stop: there is no local cluster in {directory}")
         return
     _stop(home)
-    note(f"The data stays in {folder}; pgherd up resumes with it.")
+    note(f"The data stays in {directory}; pgherd up resumes with it.")
 
 
 def _stop(home: Home) -> None:
     with Steps().step("Stopping operator, pods and localkube"):
         try:
-            supervisor.stop(home.folder)
+            supervisor.stop(home.directory)
         except supervisor.SupervisorError as error:
             raise LocalError(str(error)) from None
         asyncio.run(end_pods(home.data))
 
 
-def reset(folder: Path, *, yes: bool) -> None:
+def reset(directory: Path, *, yes: bool) -> None:
     """Stop the cluster and delete everything that ``up`` created, except downloaded programs."""
-    home = Home(folder)
+    home = Home(directory)
     if not home.settings_file.exists():  # not parsed: a reset must also work if the file is corrupt
-        note(f"nothing to remove: there is no local cluster in {folder}")
+        note(f"nothing to remove: there is no local cluster in {directory}")
         return
-    confirm(f"Remove the local cluster in {folder} with all its databases? This cannot be undone.", yes=yes)
+    confirm(f"Remove the local cluster in {directory} with all its databases? This cannot be undone.", yes=yes)
     _stop(home)
     for entry in home.made:
         try:

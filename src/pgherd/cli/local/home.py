@@ -77,29 +77,29 @@ def default_range() -> str:
 class Home:
     """Paths of a local cluster. Accessing a path does not create it."""
 
-    folder: Path
+    directory: Path
 
     @property
     def kubeconfig(self) -> Path:
-        return self.folder / "kubeconfig"
+        return self.directory / "kubeconfig"
 
     @property
     def programs(self) -> Path:
-        return self.folder / "programs.yaml"
+        return self.directory / "programs.yaml"
 
     @property
     def data(self) -> Path:
-        return self.folder / "localkube"
+        return self.directory / "localkube"
 
     @property
     def cache(self) -> Path:
-        folder = os.environ.get("PGHERD_CACHE")
-        return Path(folder).expanduser().absolute() if folder else self.folder / "cache"
+        directory = os.environ.get("PGHERD_CACHE")
+        return Path(directory).expanduser().absolute() if directory else self.directory / "cache"
 
     @property
     def settings_file(self) -> Path:
         """The file whose existence marks a local cluster."""
-        return self.folder / "settings.json"
+        return self.directory / "settings.json"
 
     @property
     def made(self) -> tuple[Path, ...]:
@@ -107,14 +107,14 @@ class Home:
 
         The directory may also contain the user's own files.
         """
-        return (self.folder / "run", self.data, self.kubeconfig, self.programs, self.settings_file)
+        return (self.directory / "run", self.data, self.kubeconfig, self.programs, self.settings_file)
 
     @property
     def console_link(self) -> Path:
-        return self.folder / "run/console.link"
+        return self.directory / "run/console.link"
 
     def log(self, service: str) -> Path:
-        return self.folder / "run" / f"{service}.log"
+        return self.directory / "run" / f"{service}.log"
 
     @property
     def settings(self) -> LocalSettings | None:
@@ -137,14 +137,14 @@ class Home:
             return LocalSettings(network or default_range())
         if network and network != settings.address_range:
             raise LocalError(
-                f"the cluster in {self.folder} has the addresses {settings.address_range}, which cannot be changed. To"
-                " fix: omit --address-range, or delete the data first: pgherd local reset"
+                f"the cluster in {self.directory} has the addresses {settings.address_range}, which cannot be changed."
+                " To fix: omit --address-range, or delete the data first: pgherd local reset"
             )
         return settings
 
     def prepare(self, settings: LocalSettings) -> None:
         """Create the directory and write localkube's configuration. Raises OSError."""
-        self.folder.mkdir(parents=True, exist_ok=True)
+        self.directory.mkdir(parents=True, exist_ok=True)
         self.cache.mkdir(parents=True, exist_ok=True)
         replace(self.settings_file, json.dumps(asdict(settings)) + "\n")
         replace(self.programs, yaml.safe_dump({"images": IMAGES}, sort_keys=False))

@@ -77,8 +77,8 @@ def _python_packages() -> Check:
     packages = [found[0] for text in named if (found := re.match(r"[\w.-]+", text))]
     missing = [name for name in packages if not _is_installed(name)]
     if missing:
-        cure = f"{sys.executable} -m pip install 'pgherd[local]'"
-        return Check("Python packages", CheckState.MISSING, f"not installed: {', '.join(missing)}", cure)
+        fix = f"{sys.executable} -m pip install 'pgherd[local]'"
+        return Check("Python packages", CheckState.MISSING, f"not installed: {', '.join(missing)}", fix)
     return Check("Python packages", CheckState.OK, ", ".join(packages))
 
 
@@ -98,29 +98,29 @@ def _libraries() -> Check:
     missing = [name for name in DEBIAN_PACKAGES if f"\t{name} " not in listed]
     if not missing:
         return Check("libraries", CheckState.OK, "all libraries that PostgreSQL needs")
-    cure = f"sudo apt-get install {' '.join(sorted({DEBIAN_PACKAGES[name] for name in missing}))}"
+    fix = f"sudo apt-get install {' '.join(sorted({DEBIAN_PACKAGES[name] for name in missing}))}"
     if set(missing) <= set(OF_EXTENSIONS):
         without = ", ".join(OF_EXTENSIONS[name] for name in missing)
         return Check(
-            "libraries", CheckState.WARNING, f"the extension {without} cannot be used: no {', '.join(missing)}", cure
+            "libraries", CheckState.WARNING, f"the extension {without} cannot be used: no {', '.join(missing)}", fix
         )
     lacking = f"not installed: {', '.join(missing)}"
     majors = packages.from_wheels()
     if majors != packages.MAJORS:
         return Check(
-            "libraries", CheckState.WARNING, f"PostgreSQL {', '.join(map(str, majors))} cannot run: {lacking}", cure
+            "libraries", CheckState.WARNING, f"PostgreSQL {', '.join(map(str, majors))} cannot run: {lacking}", fix
         )
-    return Check("libraries", CheckState.MISSING, lacking, cure)
+    return Check("libraries", CheckState.MISSING, lacking, fix)
 
 
 def _disk(home: Home) -> Check:
-    place = next(folder for folder in (home.folder, *home.folder.parents) if folder.exists())
+    place = next(directory for directory in (home.directory, *home.directory.parents) if directory.exists())
     free = shutil.disk_usage(place).free
-    text = f"{free / 2**30:.1f} GiB free in {home.folder}"
+    text = f"{free / 2**30:.1f} GiB free in {home.directory}"
     if free >= NEEDED_DISK:
         return Check("disk", CheckState.OK, text)
-    cure = f"free {NEEDED_DISK / 2**20:.0f} MiB, or set PGHERD_HOME to a directory on another disk"
-    return Check("disk", CheckState.MISSING, text, cure)
+    fix = f"free {NEEDED_DISK / 2**20:.0f} MiB, or set PGHERD_HOME to a directory on another disk"
+    return Check("disk", CheckState.MISSING, text, fix)
 
 
 def _addresses(settings: LocalSettings) -> Check:
@@ -128,8 +128,8 @@ def _addresses(settings: LocalSettings) -> Check:
         try:
             probe_socket.bind((settings.address, 0))
         except OSError as error:
-            cure = "bring the interface lo up: ip link set lo up"
-            return Check("addresses", CheckState.MISSING, f"{settings.address}: {error.strerror}", cure)
+            fix = "bring the interface lo up: ip link set lo up"
+            return Check("addresses", CheckState.MISSING, f"{settings.address}: {error.strerror}", fix)
     return Check("addresses", CheckState.OK, f"{settings.address_range}, on loopback only")
 
 
@@ -140,11 +140,11 @@ def _port(settings: LocalSettings) -> Check:
             probe_socket.bind((settings.address, settings.port))
         except OSError as error:
             holder = _other_home(settings.address)
-            cure = "use another range: pgherd up --address-range 127.99.0.0/16"
+            fix = "use another range: pgherd up --address-range 127.99.0.0/16"
             if holder:
-                cure = f"stop it: PGHERD_HOME={holder} pgherd down; or {cure}"
+                fix = f"stop it: PGHERD_HOME={holder} pgherd down; or {fix}"
             occupant = f"a local cluster under {holder}" if holder else f"another program ({error.strerror})"
-            return Check("port", CheckState.MISSING, f"{settings.server} is taken by {occupant}", cure)
+            return Check("port", CheckState.MISSING, f"{settings.server} is taken by {occupant}", fix)
     return Check("port", CheckState.OK, f"{settings.server} is free")
 
 
@@ -161,7 +161,7 @@ def _other_home(address: str) -> str:
 
 
 def _user(home: Home) -> Check:
-    place = next(folder for folder in (home.folder, *home.folder.parents) if folder.exists())
+    place = next(directory for directory in (home.directory, *home.directory.parents) if directory.exists())
     try:
         sandbox = probe(place)
     except SandboxError as error:

@@ -63,9 +63,9 @@ def build_of(packages: Iterable[Path]) -> str:
 
 def running(home: Home) -> bool:
     """True if this home's localkube is running."""
-    if not home.folder.is_dir():
+    if not home.directory.is_dir():
         return False
-    return any(service.running for service in status(home.folder) if service.name == "localkube")
+    return any(service.running for service in status(home.directory) if service.name == "localkube")
 
 
 def console_link(home: Home) -> str:
@@ -74,7 +74,7 @@ def console_link(home: Home) -> str:
         said = json.loads(home.console_link.read_text())
     except (OSError, ValueError):
         return ""
-    alive = {service.pid for service in status(home.folder) if service.name == CONSOLE and service.running}
+    alive = {service.pid for service in status(home.directory) if service.name == CONSOLE and service.running}
     return str(said["link"]) if said["pid"] in alive else ""
 
 
@@ -87,17 +87,17 @@ def last_line(log: Path) -> str:
     return next((line for line in reversed(lines) if line.strip()), "nothing")
 
 
-def show(folder: Path, form: Format) -> None:
+def show(directory: Path, form: Format) -> None:
     """Print processes and paths."""
-    home = Home(folder)
+    home = Home(directory)
     settings = home.settings
-    states = status(folder) if folder.is_dir() else []
+    states = status(directory) if directory.is_dir() else []
     places = {
-        "home": str(folder),
+        "home": str(directory),
         "server": settings.server if settings else "",
         "addresses": settings.address_range if settings else "",
         "kubeconfig": str(home.kubeconfig) if home.kubeconfig.is_file() else "",
-        "logs": str(folder / "run") if states else "",
+        "logs": str(directory / "run") if states else "",
     }
     if form.for_programs:
         processes = [{"name": process.name, "pid": process.pid, "running": process.running} for process in states]

@@ -11,8 +11,8 @@ from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
 from pgherd.client.session import Session
-from pgherd.client.views.members import NOBODY, MemberRow, Members, look
-from pgherd.client.views.poolers import PoolerRow, look_at_poolers
+from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, look
+from pgherd.client.views.poolers import PoolerRow, read_poolers
 from pgherd.errors import LocalError, Overloaded, Unreachable
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -28,7 +28,7 @@ class LocalCluster:
     """One cluster as last seen."""
 
     resource: Mapping[str, Any]
-    members: Members = NOBODY
+    members: Members = NO_MEMBERS
     poolers: tuple[PoolerRow, ...] = ()
 
     @property
@@ -40,7 +40,7 @@ class LocalCluster:
         return str(self.resource["metadata"]["namespace"])
 
     @property
-    def wanted(self) -> int:
+    def desired(self) -> int:
         return int(self.resource["spec"].get("numberOfInstances") or 0)
 
     @property
@@ -64,7 +64,9 @@ class LocalCluster:
         ready = self.condition("Ready")
         current = ready.get("observedGeneration") == self.resource["metadata"].get("generation")
         rows = self.members.rows
-        all_follow = len(rows) == self.wanted and all(_follows(row) for row in rows) and self.members.leader is not None
+        all_follow = (
+            len(rows) == self.desired and all(_follows(row) for row in rows) and self.members.leader is not None
+        )
         return self.word == "Running" and ready.get("status") == "True" and current and all_follow
 
     @property
@@ -75,7 +77,7 @@ class LocalCluster:
     @property
     def serving(self) -> bool:
         """Like :attr:`settled`, but ignores poolers."""
-        return self.ready or self.wanted == 0 or bool(self.refused)
+        return self.ready or self.desired == 0 or bool(self.refused)
 
     def describe(self) -> str:
         """Summarize the state in one line."""
@@ -143,7 +145,7 @@ async def _clusters(session: Session) -> list[LocalCluster]:
         name = resource["metadata"]["name"]
         # This runs four times a second, and most clusters have no pooler.
         asks = any("onnectionPooler" in field for field in resource["spec"])
-        poolers = await look_at_poolers(place, name) if asks else ()
+        poolers = await read_poolers(place, name) if asks else ()
         clusters.append(LocalCluster(resource, await look(place, name), poolers))
     return clusters
 

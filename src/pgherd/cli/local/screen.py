@@ -16,7 +16,7 @@ from pgherd.client.views.members import readable
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import SERVICES
 
-PATIENT = 12
+MAX_ROWS = 12
 """Maximum rows per table. ``pgherd status`` shows all."""
 
 
@@ -35,13 +35,13 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
         for cluster in clusters
         for row in cluster.members.rows
     ]
-    table(["CLUSTER", "MEMBER", "ROLE", "STATE", "LAG", "ADDRESS"], rows[:PATIENT])
+    table(["CLUSTER", "MEMBER", "ROLE", "STATE", "LAG", "ADDRESS"], rows[:MAX_ROWS])
     poolers = [
         [cluster.name, row.name, row.pods, row.address, row.note] for cluster in clusters for row in cluster.poolers
     ]
     if poolers:
         say()
-        table(["CLUSTER", "POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers[:PATIENT])
+        table(["CLUSTER", "POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers[:MAX_ROWS])
     for cluster in clusters:
         if cluster.refused:
             say(cluster.describe(), style="red")

@@ -31,10 +31,10 @@ class UpOptions:
     empty: bool = False
 
 
-def up(folder: Path, options: UpOptions) -> None:
+def up(directory: Path, options: UpOptions) -> None:
     """Start the local cluster. Raises LocalError, or the API server's error."""
     begun = time.monotonic()
-    home = Home(folder)
+    home = Home(directory)
     settings = home.choose(options.address_range)
     manifest = options.manifest or first_cluster()
     steps = Steps()
@@ -47,7 +47,7 @@ def up(folder: Path, options: UpOptions) -> None:
         with steps.step("Local Kubernetes"):
             _start(home, settings)
     except OSError as error:
-        raise LocalError(f"{error.filename or folder}: {error.strerror}. To fix: {_cure(error)}") from None
+        raise LocalError(f"{error.filename or directory}: {error.strerror}. To fix: {_fix(error)}") from None
     # Imported late: the Kubernetes client takes a second to load, while localkube and the operator start.
     from pgherd.cli.local.install import install
     from pgherd.cli.local.readiness import await_ready
@@ -68,12 +68,12 @@ def _programs(home: Home, manifest: Path, step: ProgressStep) -> None:
 
 def _start(home: Home, settings: LocalSettings) -> None:
     try:
-        supervisor.start(home.folder, services(home, settings))
+        supervisor.start(home.directory, services(home, settings))
     except supervisor.SupervisorError as error:
         raise LocalError(f"{error}; last log line: {last_line(home.log('localkube'))}") from None
 
 
-def _cure(error: OSError) -> str:
+def _fix(error: OSError) -> str:
     import errno
 
     if error.errno in (errno.ENOSPC, errno.EDQUOT):

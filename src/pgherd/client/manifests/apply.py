@@ -49,8 +49,8 @@ async def send(
         raise PgherdError(_refusal(ref, owners, undone, current, result))
     if dry_run:
         return await _checked(kube, ref, current, result) if removed else tried
-    if former := owners.former(synchronized=force_conflicts):
-        body = await _take_over(kube, ref, current, former, body)
+    if previous := owners.previous(synchronized=force_conflicts):
+        body = await _take_over(kube, ref, current, previous, body)
     return await _apply(kube, ref, body, force=force_conflicts)
 
 
@@ -66,12 +66,12 @@ async def _apply(
         raise PgherdError(f"{ref} {CHANGED_MEANWHILE}") from None
     except NotFound as error:
         definition = "is the CRD installed? pgherd crd | kubectl apply --server-side -f -"
-        cure = (
+        fix = (
             f"create the namespace {ref.namespace}, or name another with -n"
             if "namespaces" in str(error)
             else definition
         )
-        raise PgherdError(f"{error}. To fix: {cure}") from None
+        raise PgherdError(f"{error}. To fix: {fix}") from None
     except KubernetesError as error:
         raise PgherdError(f"the API server refused it: {error}") from None
 
@@ -113,12 +113,12 @@ async def _take_over(
     return {**manifest, "metadata": {**manifest["metadata"], "resourceVersion": after["metadata"]["resourceVersion"]}}
 
 
-async def _checked(kube: Kube, ref: Ref[Any], current: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
+async def _checked(kube: Kube, ref: Ref[Any], current: Mapping[str, Any], desired: Mapping[str, Any]) -> dict[str, Any]:
     """Return the object as defaulted and validated by a dry run on the server."""
-    parts = {f"/{key}": value for key, value in wanted.items() if key not in UNPATCHED}
-    parts |= {f"/metadata/{key}": wanted["metadata"].get(key) or {} for key in ("labels", "annotations")}
+    parts = {f"/{key}": value for key, value in desired.items() if key not in UNPATCHED}
+    parts |= {f"/metadata/{key}": desired["metadata"].get(key) or {} for key in ("labels", "annotations")}
     changes: list[Any] = [{"op": "add", "path": path, "value": value} for path, value in parts.items()]
-    changes += [{"op": "remove", "path": f"/{key}"} for key in current if key not in wanted]
+    changes += [{"op": "remove", "path": f"/{key}"} for key in current if key not in desired]
     parameters = {"fieldManager": MANAGER, "dryRun": "All"}
     call = Call("PATCH", ref.path, f"check {ref}", parameters, changes, "application/json-patch+json")
     try:
@@ -169,11 +169,11 @@ def without_emptied(manifest: Mapping[str, Any], current: Mapping[str, Any]) -> 
     """
     result: dict[str, Any] = {}
     for key, value in manifest.items():
-        former = current.get(key)
-        if not isinstance(value, Mapping) or not isinstance(former, Mapping):
+        previous = current.get(key)
+        if not isinstance(value, Mapping) or not isinstance(previous, Mapping):
             result[key] = value
-        elif value or not former:
-            result[key] = without_emptied(value, former)
+        elif value or not previous:
+            result[key] = without_emptied(value, previous)
     return result
 
 

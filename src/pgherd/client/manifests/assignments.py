@@ -63,22 +63,22 @@ def _kind(path: str, field: str) -> str:
     try:
         return explain(field).type
     except KeyError as error:
-        cure = "pgherd explain postgresql.spec lists all fields"
+        fix = "pgherd explain postgresql.spec lists all fields"
         if path.lower() in PARAMETERS:
-            cure = f"write postgresql.parameters.{path}"
-        raise PgherdError(f"{path}: {error.args[0]}\nTo fix: {cure}") from None
+            fix = f"write postgresql.parameters.{path}"
+        raise PgherdError(f"{path}: {error.args[0]}\nTo fix: {fix}") from None
 
 
 def _value(path: str, text: str, kind: str) -> Any:
     if kind == "string":
         return text
-    wanted = SCALARS.get(kind)
+    desired = SCALARS.get(kind)
     try:
         value = load(text)
     except yaml.YAMLError:
         raise PgherdError(f"{path}: {text!r} is not valid YAML; the field is of type {kind}") from None
     if value is None:  # for example, an unset shell variable
         raise PgherdError(f"{path}=: has no value. To fix: write {path}- to remove the field")
-    if wanted is not None and type(value) not in (wanted, int if wanted is float else wanted):
+    if desired is not None and type(value) not in (desired, int if desired is float else desired):
         raise PgherdError(f"{path}: {text!r} has the wrong type; the field is of type {kind}")
     return value

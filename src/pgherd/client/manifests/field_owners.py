@@ -70,12 +70,12 @@ class Owners:
 
     def left_behind(self, after: Mapping[str, Any]) -> frozenset[Path]:
         """Fields of previous manifests that remain in ``after``, our apply's result, as we never owned them."""
-        former = [entry for entry in self.entries if self._is_former(entry)]
-        names = {_name(entry) for entry in former}
+        previous = [entry for entry in self.entries if self._is_previous(entry)]
+        names = {_name(entry) for entry in previous}
         applied = Owners.of(after, self.manager).entries
         kept = _all_paths(entry for entry in applied if _name(entry) not in names) | {ANNOTATION}
         above = {path[:length] for path in kept for length in range(1, len(path) + 1)}
-        return frozenset(_highest(path, above) for path in _all_paths(former) if path not in above)
+        return frozenset(_highest(path, above) for path in _all_paths(previous) if path not in above)
 
     def overwritten(self, after: Mapping[str, Any], removed: frozenset[Path]) -> frozenset[Path]:
         """Fields that our apply takes from single edits and from synchronizing programs."""
@@ -102,12 +102,12 @@ class Owners:
         ]
         return ", ".join(dict.fromkeys(names))
 
-    def former(self, *, synchronized: bool) -> list[dict[str, Any]]:
+    def previous(self, *, synchronized: bool) -> list[dict[str, Any]]:
         """The ``managedFields`` after taking over manually applied manifests. Empty if there are none.
 
         With ``synchronized``, the entries of synchronizing tools are taken over too.
         """
-        theirs = [entry for entry in self.entries if _is_by_hand(entry) or (synchronized and self._is_former(entry))]
+        theirs = [entry for entry in self.entries if _is_by_hand(entry) or (synchronized and self._is_previous(entry))]
         if not theirs:
             return []
         ours = [entry for entry in self.entries if self._is_ours(entry)]
@@ -118,7 +118,7 @@ class Owners:
     def _is_ours(self, entry: Entry) -> bool:
         return _name(entry) == (self.manager, "Apply", "")
 
-    def _is_former(self, entry: Entry) -> bool:
+    def _is_previous(self, entry: Entry) -> bool:
         return _is_by_hand(entry) or self._is_synchronized(entry)
 
     def _is_synchronized(self, entry: Entry) -> bool:
@@ -195,10 +195,10 @@ def _child(value: Any, element: str) -> Any:
         return value.get(name) if isinstance(value, dict) else None
     if not isinstance(value, list):
         return None
-    wanted = json.loads(name)
+    desired = json.loads(name)
     if kind == "v":
-        return wanted if wanted in value else None
-    return next((item for item in value if all(item.get(key) == part for key, part in wanted.items())), None)
+        return desired if desired in value else None
+    return next((item for item in value if all(item.get(key) == part for key, part in desired.items())), None)
 
 
 def _nested(owned: Iterable[Path]) -> dict[str, Any]:

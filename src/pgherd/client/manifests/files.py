@@ -67,9 +67,9 @@ def read_text(file: str) -> str:
         if encoding == "utf-8-sig" and (text := _with_readable_values(content)) is not None:
             return text
         line = content.count(b"\n", 0, error.start) + 1
-        cure = f"save the file as UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 {file}"
+        fix = f"save the file as UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 {file}"
         problem = f"contains the byte 0x{content[error.start]:02X}, which is not UTF-8 text"
-        raise ManifestError("standard input" if file == "-" else file, [Fault(f"line {line}", problem, cure)]) from None
+        raise ManifestError("standard input" if file == "-" else file, [Fault(f"line {line}", problem, fix)]) from None
 
 
 @cache
@@ -117,12 +117,12 @@ def postgresqls(paths: Sequence[str]) -> list[ObjectInFile]:
 
 
 def _files(path: str) -> Iterator[str]:
-    folder = Path(path)
-    if path == "-" or not folder.is_dir():
+    directory = Path(path)
+    if path == "-" or not directory.is_dir():
         yield path
         return
-    for file in sorted(folder.rglob("*")):
-        hidden = any(part.startswith(".") for part in file.relative_to(folder).parts)
+    for file in sorted(directory.rglob("*")):
+        hidden = any(part.startswith(".") for part in file.relative_to(directory).parts)
         if file.suffix in SUFFIXES and file.is_file() and not hidden:
             yield str(file)
 

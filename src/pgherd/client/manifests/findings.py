@@ -19,7 +19,7 @@ from pgherd.api.manifest.postgres_team import parse_postgres_team
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
 from pgherd.client.manifests.kinds import is_ours, type_fault
-from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_CURE, Document, is_template
+from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX, Document, is_template
 from pgherd.client.manifests.sizes import child_faults, object_faults
 from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
@@ -84,7 +84,7 @@ def _without_templates(faults: tuple[Fault, ...]) -> Iterator[Fault]:
     """Collapse all errors caused by unrendered Helm expressions into one."""
     templates = [fault for fault in faults if is_template(fault.value)]
     if templates:
-        yield Fault(templates[0].path, TEMPLATE, TEMPLATE_CURE, templates[0].value)
+        yield Fault(templates[0].path, TEMPLATE, TEMPLATE_FIX, templates[0].value)
     yield from (fault for fault in faults if fault not in templates)
 
 
@@ -171,6 +171,6 @@ def _unknown_options(data: Mapping[str, Any]) -> list[Fault]:
             out.append(Fault(f"data.{key}", "was renamed and is ignored", f"write {RENAMED_OPTIONS[key]}"))
         elif key not in keys() and key not in REMOVED_OPTIONS:
             near = nearest(str(key), keys())
-            cure = f"did you mean {near}?" if near else "remove it"
-            out.append(Fault(f"data.{key}", "is not an option and is ignored", cure))
+            fix = f"did you mean {near}?" if near else "remove it"
+            out.append(Fault(f"data.{key}", "is not an option and is ignored", fix))
     return out

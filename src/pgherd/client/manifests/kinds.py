@@ -38,8 +38,8 @@ def type_fault(obj: Mapping[str, Any]) -> Fault | None:
     kind, version = str(obj.get("kind")), str(obj.get("apiVersion"))
     if kind not in KINDS:
         meant = meant_kind(obj)
-        cure = f"write {meant}" if meant else f"the kinds of {GROUP} are {', '.join(KINDS)}"
-        return Fault("kind", f"does not exist in {GROUP}", cure, kind)
+        fix = f"write {meant}" if meant else f"the kinds of {GROUP} are {', '.join(KINDS)}"
+        return Fault("kind", f"does not exist in {GROUP}", fix, kind)
     if version != API_VERSION:
         return Fault("apiVersion", f"is not the version of {kind}", f"write {API_VERSION}", version)
     return None

@@ -18,7 +18,7 @@ from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import path_of
 
 TEMPLATE = "is a Helm template, not a manifest"
-TEMPLATE_CURE = "validate the rendered chart: helm template RELEASE CHART | pgherd validate -f -"
+TEMPLATE_FIX = "validate the rendered chart: helm template RELEASE CHART | pgherd validate -f -"
 
 _UNREADABLE = re.compile("[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 _BLANK = re.compile("[\u00a0\u2000-\u200f\u2028-\u202f\u205f-\u2064\u3000\ufeff]")
@@ -64,7 +64,7 @@ def documents(text: str, source: str) -> list[Document]:
         return contents
     except yaml.MarkedYAMLError as error:
         if is_template(text):
-            raise ManifestError(source, [Fault(_first_template(text), TEMPLATE, TEMPLATE_CURE)]) from None
+            raise ManifestError(source, [Fault(_first_template(text), TEMPLATE, TEMPLATE_FIX)]) from None
         raise ManifestError(source, [_syntax_fault(text, error)]) from None
     except yaml.reader.ReaderError:
         raise ManifestError(source, [_character_fault(text)]) from None
@@ -79,16 +79,16 @@ def _syntax_fault(text: str, error: yaml.MarkedYAMLError) -> Fault:
     lines = text.split("\n")
     line = lines[mark.line] if mark.line < len(lines) else ""
     near = "".join(lines[: mark.line + 1][-2:])  # a parser notices some mistakes in the line after them
-    cure = "fix the indentation or the quotes there"
+    fix = "fix the indentation or the quotes there"
     if line.startswith("```"):
-        cure = "remove the lines with ```: they belong to Markdown"
+        fix = "remove the lines with ```: they belong to Markdown"
     elif blank := _BLANK.search(near):
-        cure = f"replace the invisible character U+{ord(blank[0]):04X} in this line or the one before it by a space"
+        fix = f"replace the invisible character U+{ord(blank[0]):04X} in this line or the one before it by a space"
     if isinstance(error, yaml.constructor.ConstructorError):
-        cure = "write text in quotes"
+        fix = "write text in quotes"
     if "\t" in line[: len(line) - len(line.lstrip())] or re.match(r"\s*-\t", line):
-        cure = "replace the tab by spaces: YAML does not allow tabs as indentation"
-    return Fault(f"line {mark.line + 1}, column {mark.column + 1}", f"is not YAML: {error.problem}", cure)
+        fix = "replace the tab by spaces: YAML does not allow tabs as indentation"
+    return Fault(f"line {mark.line + 1}, column {mark.column + 1}", f"is not YAML: {error.problem}", fix)
 
 
 def _character_fault(text: str) -> Fault:
@@ -98,8 +98,8 @@ def _character_fault(text: str) -> Fault:
         return Fault("the text", "is not YAML")
     before = text[: match.start()]
     where = f"line {before.count(chr(10)) + 1}, column {len(before) - (before.rfind(chr(10)) + 1) + 1}"
-    cure = f'remove it, or write it as "\\x{ord(match[0]):02x}" in double quotes'
-    return Fault(where, f"contains the control character U+{ord(match[0]):04X}", cure)
+    fix = f'remove it, or write it as "\\x{ord(match[0]):02x}" in double quotes'
+    return Fault(where, f"contains the control character U+{ord(match[0]):04X}", fix)
 
 
 def _first_template(text: str) -> str:

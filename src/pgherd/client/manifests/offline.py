@@ -35,7 +35,7 @@ def offline_context(
         pod_secret_keys=(),
         backup_secret_keys=(),
     )
-    credentials = {wanted.role: Credential(username=wanted.role, password=STAND_IN) for wanted in role_secrets(bare)}
+    credentials = {desired.role: Credential(username=desired.role, password=STAND_IN) for desired in role_secrets(bare)}
     return replace(bare, credentials=credentials)
 
 

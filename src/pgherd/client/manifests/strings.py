@@ -10,13 +10,13 @@ from typing import Any
 
 from pgherd.api.labels import LONGEST, VALUE_FIX, is_label_key, is_label_value
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_CURE
+from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of, shown
 
 _HELM = re.compile(r"\{\{[^}]*?(?:\.(?:Release|Values|Chart|Capabilities|Files|Template)\b|\b(?:include|tpl)\s)")
 """Other programs use braces, too: Vault's agent reads ``{{ .Data.password }}`` from an annotation."""
-KEY_CURE = (
+KEY_FIX = (
     f"use letters, digits, -, _ and ., at most {LONGEST}, with a letter or a digit at both ends; "
     "a domain and a slash may precede it"
 )
@@ -26,7 +26,7 @@ def helm_expression(obj: Mapping[str, Any]) -> Fault | None:
     """The first expression that Helm would have replaced, in a value or a key."""
     for parts, text in _texts(obj, ()):
         if _HELM.search(text):
-            return Fault(path_of(parts), TEMPLATE, TEMPLATE_CURE, shown(text, parts))
+            return Fault(path_of(parts), TEMPLATE, TEMPLATE_FIX, shown(text, parts))
     return None
 
 
@@ -42,7 +42,7 @@ def metadata_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
         for key, value in (texts if isinstance(texts, Mapping) else {}).items():
             here = path_of((*path, key))
             if not is_label_key(str(key)):
-                yield Fault(here, "is not a name that Kubernetes accepts", KEY_CURE)
+                yield Fault(here, "is not a name that Kubernetes accepts", KEY_FIX)
             elif not isinstance(value, str):
                 yield Fault(here, "must be a string", "write the value in quotes", shown(value))
             elif path == ("metadata", "labels") and not is_label_value(value):
@@ -75,6 +75,6 @@ def time_zone_remarks(postgresql: Postgresql) -> Iterator[Fault]:
         known = known or {zone.lower(): zone for zone in zoneinfo.available_timezones()}
         if known and value.lower() not in known:
             near = difflib.get_close_matches(value.lower(), known, n=1, cutoff=0.8)
-            cure = f"did you mean {known[near[0]]}?" if near else "look at the view pg_timezone_names"
+            fix = f"did you mean {known[near[0]]}?" if near else "look at the view pg_timezone_names"
             problem = "is probably not a time zone, and PostgreSQL would not start"
-            yield Fault(f"spec.postgresql.parameters.{name}", problem, cure, shown(value))
+            yield Fault(f"spec.postgresql.parameters.{name}", problem, fix, shown(value))

@@ -17,7 +17,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import LOGIN_REQUESTS
 from pgherd.postgres.passwords import draw_password, make_verifier
 
-LOOK = 0.3
+POLL_INTERVAL = 0.3
 WITHIN = 60.0
 """Seconds for the operator to answer."""
 
@@ -54,8 +54,8 @@ async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
         made = await kube.create(LOGIN_REQUESTS, request)
         answered = await _answer(kube, made, within)
     except Forbidden as refusal:
-        cure = "ask for permission to create and get certificatesigningrequests, and to create postgresqls/login"
-        raise PgherdError(f"{refusal}. To fix: {cure}") from None
+        fix = "ask for permission to create and get certificatesigningrequests, and to create postgresqls/login"
+        raise PgherdError(f"{refusal}. To fix: {fix}") from None
     verdict = next(iter(answered.status.conditions))
     if verdict.type != "Approved":
         raise PgherdError(f"no login for {answered.spec.username}: {verdict.message}")
@@ -64,9 +64,9 @@ async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
 
 async def _answer(kube: Kube, request: LoginRequest, within: float) -> LoginRequest:
     ref = LOGIN_REQUESTS.at("", request.metadata.name)
-    for _ in range(max(1, int(within / LOOK))):
+    for _ in range(max(1, int(within / POLL_INTERVAL))):
         present = await kube.get(ref)
         if present.is_answered:
             return present
-        await asyncio.sleep(LOOK)
+        await asyncio.sleep(POLL_INTERVAL)
     raise PgherdError(f"no operator has answered {ref} within {within:.0f} s. To fix: pgherd doctor")

@@ -80,14 +80,14 @@ async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOper
     return sorted(mine, key=lambda operation: operation.metadata.creation_timestamp or "", reverse=True)
 
 
-def opening() -> dict[str, str]:
+def open_window_annotation() -> dict[str, str]:
     """The annotation that opens a maintenance window for one hour."""
     return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
 
 
 async def go_on(session: Session, seen: Object) -> str:
     """Open a maintenance window, if the manifest is still as it was ``seen``. Returns the window's end."""
-    annotation = opening()
+    annotation = open_window_annotation()
     ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])
     await change(session.kube, ref, {"metadata": {"annotations": annotation}}, seen)
     return annotation[OPEN_UNTIL]

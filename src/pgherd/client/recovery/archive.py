@@ -24,7 +24,7 @@ from pgherd.kube.resources import PODS
 
 STEADY_AFTER = timedelta(minutes=6)
 """Kubernetes restarts a crash-looping container at least every five minutes."""
-PATIENCE = 300.0
+TIMEOUT = 300.0
 """Timeout in seconds. An archive may contain a million files."""
 
 
@@ -119,7 +119,7 @@ def _is_steady(pod: Pod) -> bool:
 
 
 async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
-    command = Command(["pgarchive", verb, "--json"], CONTAINER, timeout=PATIENCE, reads=True)
+    command = Command(["pgarchive", verb, "--json"], CONTAINER, timeout=TIMEOUT, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)
     except KubernetesError as error:
@@ -135,7 +135,7 @@ async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
 
 async def _ask_walg(session: Session, pod: str, lacking: NoProgram) -> list[dict[str, Any]]:
     """List the backups in a Spilo pod. Raises ``lacking`` if WAL-G is missing too."""
-    command = Command(walg.LIST, CONTAINER, timeout=PATIENCE, reads=True)
+    command = Command(walg.LIST, CONTAINER, timeout=TIMEOUT, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)
         if done.exit_code:

@@ -105,8 +105,8 @@ async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[st
     from pgherd.client.views.preview import NOTHING_CHANGED, Supposition, look_ahead
     from pgherd.desired.pods.statefulset import desired_statefulset
 
-    supposed = Supposition(manifest=_any_cluster(session.namespace, name)) if deleted else NOTHING_CHANGED
-    context = (await look_ahead(session, name, "", supposed)).planned.context
+    scenario = Supposition(manifest=_any_cluster(session.namespace, name)) if deleted else NOTHING_CHANGED
+    context = (await look_ahead(session, name, "", scenario)).planned.context
     if context is None:
         raise PgherdError(f"the manifest of {name} cannot be used. To fix: pgherd status {name}")
     made: Mapping[str, Any] = desired_statefulset(context)["spec"]["template"]["spec"]

@@ -9,7 +9,7 @@ from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import UNTIL, expiry_of
 
 
-def moment_of(resource: Object) -> datetime:
+def clone_time(resource: Object) -> datetime:
     """The clone's point in time. Raises PgherdError if the cluster is not a temporary clone."""
     text = at_path(resource, ".spec.clone.timestamp")
     if UNTIL not in (resource["metadata"].get("annotations") or {}) or not text:
@@ -19,15 +19,17 @@ def moment_of(resource: Object) -> datetime:
     return datetime.fromisoformat(text)
 
 
-def told(resource: Object) -> str:
+def describe_clone(resource: Object) -> str:
     """Describe a temporary clone, to follow its name. Empty for other clusters."""
     until, source = expiry_of(resource["metadata"].get("annotations") or {}), at_path(resource, ".spec.clone") or {}
     if until is None:
         return ""
-    moment = here(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier time"
-    return f"is a clone of {source.get('cluster', 'a cluster')} at {moment} and expires at {here(until)}"
+    timestamp = (
+        local_time(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier time"
+    )
+    return f"is a clone of {source.get('cluster', 'a cluster')} at {timestamp} and expires at {local_time(until)}"
 
 
-def here(moment: datetime) -> str:
+def local_time(timestamp: datetime) -> str:
     """Format a time in the local time zone."""
-    return f"{moment.astimezone():%Y-%m-%d %H:%M:%S %Z}"
+    return f"{timestamp.astimezone():%Y-%m-%d %H:%M:%S %Z}"

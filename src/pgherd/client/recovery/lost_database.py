@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from pgherd.client.queries import conninfo, rows
-from pgherd.client.recovery.transfer import Server, copy, identifier, literal, require_room
+from pgherd.client.recovery.transfer import Server, copy, identifier, literal, require_disk_space
 from pgherd.client.views.members import CONTAINER
 from pgherd.errors import PgherdError
 from pgherd.kube.execute import Command, execute
@@ -58,38 +58,40 @@ def longer(name: str, ending: str) -> str:
     return name.encode()[:LONGEST_BEGINNING].decode(errors="ignore") + ending
 
 
-async def find_database(look: Server, living: Server, name: str, moment: datetime) -> LostDatabase:
+async def find_database(clone: Server, live: Server, name: str, timestamp: datetime) -> LostDatabase:
     """Find the database in the clone. Raises PgherdError if it is missing or was already recovered."""
-    size = await look.ask(_SIZE.format(name=literal(name)))
+    size = await clone.ask(_SIZE.format(name=literal(name)))
     if size is None:
-        raise PgherdError(f"{look.cluster} has no database {name}. To fix: pgherd psql {look.cluster} -- -l lists them")
-    aside = longer(name, f"_then_{moment:%Y%m%d_%H%M%S}")
-    if await living.ask(_SIZE.format(name=literal(aside))) is not None:
-        raise PgherdError(f"database {aside} already exists in {living.cluster}. To fix: drop it and run this again")
-    beside = await living.ask(_SIZE.format(name=literal(name))) is not None
+        raise PgherdError(
+            f"{clone.cluster} has no database {name}. To fix: pgherd psql {clone.cluster} -- -l lists them"
+        )
+    aside = longer(name, f"_then_{timestamp:%Y%m%d_%H%M%S}")
+    if await live.ask(_SIZE.format(name=literal(aside))) is not None:
+        raise PgherdError(f"database {aside} already exists in {live.cluster}. To fix: drop it and run this again")
+    beside = await live.ask(_SIZE.format(name=literal(name))) is not None
     return LostDatabase(name, aside, beside, size)
 
 
-async def bring_database(look: Server, living: Server, database: LostDatabase) -> str:
+async def recover_database(clone: Server, live: Server, database: LostDatabase) -> str:
     """Copy the database and return its final name. On failure, drops the copy and raises PgherdError."""
-    await require_room(living, database.size)
+    await require_disk_space(live, database.size)
     unfinished = longer(database.name, f"_unfinished_{secrets.token_hex(4)}")
-    header = renamed(await _header(look, database.name), database.name, unfinished)
-    dump = await look.script('exec pg_dump -d "$1"', conninfo(database.name))
+    header = renamed(await _header(clone, database.name), database.name, unfinished)
+    dump = await clone.script('exec pg_dump -d "$1"', conninfo(database.name))
     try:
-        await _run(living, header)
-        await copy(look, living.of(unfinished), dump)
-        return await _finished(living, unfinished, database)
+        await _run(live, header)
+        await copy(clone, live.of(unfinished), dump)
+        return await _finished(live, unfinished, database)
     except BaseException:
-        await _statement(living, f"DROP DATABASE IF EXISTS {identifier(unfinished)} WITH (FORCE)")
+        await _statement(live, f"DROP DATABASE IF EXISTS {identifier(unfinished)} WITH (FORCE)")
         raise
 
 
-async def _finished(living: Server, unfinished: str, database: LostDatabase) -> str:
+async def _finished(live: Server, unfinished: str, database: LostDatabase) -> str:
     """Give the copy its final name. An application may have taken the original name during the copy."""
-    taken = await living.ask(_SIZE.format(name=literal(database.place))) is not None
+    taken = await live.ask(_SIZE.format(name=literal(database.place))) is not None
     name = database.aside if taken else database.place
-    await _statement(living, f"ALTER DATABASE {identifier(unfinished)} RENAME TO {identifier(name)}")
+    await _statement(live, f"ALTER DATABASE {identifier(unfinished)} RENAME TO {identifier(name)}")
     return name
 
 
@@ -99,23 +101,23 @@ def renamed(header: str, name: str, other: str) -> str:
     return re.sub(written, lambda _: f"DATABASE {identifier(other)}", header)
 
 
-async def _header(look: Server, name: str) -> str:
-    command = Command(await look.script(_HEADER, conninfo(name)), CONTAINER, timeout=LONG)
-    done = await execute(look.session.kube, PODS.at(look.session.namespace, look.pod), command)
+async def _header(clone: Server, name: str) -> str:
+    command = Command(await clone.script(_HEADER, conninfo(name)), CONTAINER, timeout=LONG)
+    done = await execute(clone.session.kube, PODS.at(clone.session.namespace, clone.pod), command)
     if done.exit_code:
-        raise PgherdError(f"pg_dump in {look.pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
+        raise PgherdError(f"pg_dump in {clone.pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
     return done.stdout.decode()
 
 
-async def _run(living: Server, text: str) -> None:
+async def _run(live: Server, text: str) -> None:
     """Run statements outside a transaction block."""
-    argv = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", living.user]
-    argv += ["-d", conninfo(living.database), "-f", "-"]
+    argv = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null", "-U", live.user]
+    argv += ["-d", conninfo(live.database), "-f", "-"]
     command = Command(argv, CONTAINER, text.encode(), timeout=LONG)
-    done = await execute(living.session.kube, PODS.at(living.session.namespace, living.pod), command)
+    done = await execute(live.session.kube, PODS.at(live.session.namespace, live.pod), command)
     if done.exit_code:
-        raise PgherdError(f"{living.pod} refused the new database: {done.stderr.decode('utf-8', 'replace').strip()}")
+        raise PgherdError(f"{live.pod} refused the new database: {done.stderr.decode('utf-8', 'replace').strip()}")
 
 
-async def _statement(living: Server, text: str) -> None:
-    await rows(living.session, living.pod, living.user, text, "postgres")
+async def _statement(live: Server, text: str) -> None:
+    await rows(live.session, live.pod, live.user, text, "postgres")

@@ -19,7 +19,7 @@ from datetime import datetime
 from typing import Any
 
 from pgherd.client.queries import conninfo
-from pgherd.client.recovery.transfer import PATIENCE, Server, copy, identifier, literal, require_room
+from pgherd.client.recovery.transfer import SET_TIMEOUTS, Server, copy, identifier, literal, require_disk_space
 from pgherd.errors import PgherdError
 
 # The table, its partitions, and the dependent objects that may have been dropped with it.
@@ -114,7 +114,7 @@ class LostTable:
 
 
 @dataclass(frozen=True)
-class BroughtTable:
+class RecoveredTable:
     """Result of a recovery.
 
     ``links`` are failed statements with their errors. ``views`` and ``publications`` depended on the table and are not
@@ -127,65 +127,68 @@ class BroughtTable:
     publications: tuple[str, ...] = ()
 
 
-def schema_of(moment: datetime) -> str:
+def schema_of(timestamp: datetime) -> str:
     """The schema for recovered tables whose name is taken."""
-    return f"then_{moment:%Y%m%d_%H%M%S}"
+    return f"then_{timestamp:%Y%m%d_%H%M%S}"
 
 
-async def _databases(look: Server) -> list[str]:
+async def _databases(clone: Server) -> list[str]:
     """Names of the clone's other databases."""
     query = """SELECT pg_catalog.json_agg(datname ORDER BY datname) FROM pg_catalog.pg_database
       WHERE datallowconn AND NOT datistemplate AND datname <> pg_catalog.current_database()"""
-    return await look.ask(query) or []
+    return await clone.ask(query) or []
 
 
-async def find_table(look: Server, living: Server, text: str, moment: datetime) -> LostTable:
+async def find_table(clone: Server, live: Server, text: str, timestamp: datetime) -> LostTable:
     """Find a table by its SQL name. Raises PgherdError if the clone lacks it or it was already recovered."""
-    aside = schema_of(moment)
-    facts = await _facts(look, text)
+    aside = schema_of(timestamp)
+    facts = await _facts(clone, text)
     if facts is None:
         moved = f"{aside}.{text.rpartition('.')[2]}"
-        if (facts := await _facts(look, moved)) is None:
-            cure = (
-                await _elsewhere(look, text) or f"pgherd psql {look.cluster} -d {look.database} -c '\\dt *.*' lists all"
+        if (facts := await _facts(clone, moved)) is None:
+            fix = (
+                await _elsewhere(clone, text)
+                or f"pgherd psql {clone.cluster} -d {clone.database} -c '\\dt *.*' lists all"
             )
-            raise PgherdError(f"{look.cluster} has no table {text} in database {look.database}. To fix: {cure}")
+            raise PgherdError(f"{clone.cluster} has no table {text} in database {clone.database}. To fix: {fix}")
     if facts["schema"] == aside:  # an earlier run died
         home = text.rpartition(".")[0].strip('"') or "public"
-        await look.run(*_moves(facts["parts"], home))
-        facts = await _facts(look, identifier(home, facts["name"]))
+        await clone.run(*_moves(facts["parts"], home))
+        facts = await _facts(clone, identifier(home, facts["name"]))
         assert facts is not None
-    beside = await living.ask(_EXISTS.format(name=literal(identifier(facts["schema"], facts["name"]))))
-    if beside and await living.ask(_EXISTS.format(name=literal(identifier(aside, facts["name"])))):
+    beside = await live.ask(_EXISTS.format(name=literal(identifier(facts["schema"], facts["name"]))))
+    if beside and await live.ask(_EXISTS.format(name=literal(identifier(aside, facts["name"])))):
         raise PgherdError(
-            f"{aside}.{facts['name']} already exists in {living.cluster}. To fix: drop it and run this again"
+            f"{aside}.{facts['name']} already exists in {live.cluster}. To fix: drop it and run this again"
         )
     return LostTable(facts, aside if beside else facts["schema"], beside)
 
 
-async def _elsewhere(look: Server, text: str) -> str:
+async def _elsewhere(clone: Server, text: str) -> str:
     """Suggest options for tables of this name in other schemas or databases. Empty if there are none."""
-    for database in (look.database, *await _databases(look)):
-        there = look.of(database)
+    for database in (clone.database, *await _databases(clone)):
+        there = clone.of(database)
         if found := await there.ask(_NAMED_SO.format(name=literal(text))):
-            where = "" if database == look.database else f" --dbname {shlex.quote(database)}"
+            where = "" if database == clone.database else f" --dbname {shlex.quote(database)}"
             return " or ".join(f"--table {shlex.quote(name)}{where}" for name in found)
     return ""
 
 
-async def bring_table(look: Server, living: Server, table: LostTable) -> BroughtTable:
+async def recover_table(clone: Server, live: Server, table: LostTable) -> RecoveredTable:
     """Copy the table. If the copy fails, raises PgherdError and changes nothing."""
-    await require_room(living, table.size)
+    await require_disk_space(live, table.size)
     if not table.beside:
-        size = await _copy(look, living, table, table.facts["parts"], _LINKS)
+        size = await _copy(clone, live, table, table.facts["parts"], _LINKS)
         lost = (tuple(table.facts[kind] or ()) for kind in ("views", "publications"))
-        return BroughtTable(size, await _link(living, table), *lost)
-    await look.run(f"CREATE SCHEMA IF NOT EXISTS {identifier(table.place)}", *_moves(table.facts["parts"], table.place))
+        return RecoveredTable(size, await _link(live, table), *lost)
+    await clone.run(
+        f"CREATE SCHEMA IF NOT EXISTS {identifier(table.place)}", *_moves(table.facts["parts"], table.place)
+    )
     moved = [(table.place, name) for _, name in table.facts["parts"]]
     try:
-        return BroughtTable(await _copy(look, living, table, moved, _OF_A_COPY))
+        return RecoveredTable(await _copy(clone, live, table, moved, _OF_A_COPY))
     finally:
-        await look.run(*(_move(table.place, name, schema) for schema, name in table.facts["parts"]))
+        await clone.run(*(_move(table.place, name, schema) for schema, name in table.facts["parts"]))
 
 
 async def _facts(server: Server, text: str) -> dict[str, Any] | None:
@@ -198,14 +201,14 @@ async def _facts(server: Server, text: str) -> dict[str, Any] | None:
     return found
 
 
-async def _copy(look: Server, living: Server, table: LostTable, parts: Sequence[Sequence[str]], without: str) -> int:
+async def _copy(clone: Server, live: Server, table: LostTable, parts: Sequence[Sequence[str]], without: str) -> int:
     first = ""
-    if not await living.ask(_HAS_SCHEMA.format(name=literal(identifier(table.place)))):
+    if not await live.ask(_HAS_SCHEMA.format(name=literal(identifier(table.place)))):
         owner = table.facts["owner"] if table.beside else table.facts["schemaOwner"]
         first = f"CREATE SCHEMA {identifier(table.place)} AUTHORIZATION {identifier(owner)};"
     words = [word for part in parts for word in ("-t", identifier(*part))]
-    dump = await look.script(_DUMP, conninfo(look.database), f"{without}{_attachments(table)}", *words)
-    return await copy(look, living, dump, first, _attach(table))
+    dump = await clone.script(_DUMP, conninfo(clone.database), f"{without}{_attachments(table)}", *words)
+    return await copy(clone, live, dump, first, _attach(table))
 
 
 def _attachments(table: LostTable) -> str:
@@ -222,10 +225,10 @@ def _attach(table: LostTable) -> str:
     if table.beside or not table.facts["parent"]:
         return ""
     partition = identifier(table.place, table.facts["name"])
-    return f"{PATIENCE}; ALTER TABLE {table.facts['parent']} ATTACH PARTITION {partition} {table.facts['bound']};"
+    return f"{SET_TIMEOUTS}; ALTER TABLE {table.facts['parent']} ATTACH PARTITION {partition} {table.facts['bound']};"
 
 
-async def _link(living: Server, table: LostTable) -> tuple[tuple[str, str], ...]:
+async def _link(live: Server, table: LostTable) -> tuple[tuple[str, str], ...]:
     """Create extended statistics and foreign keys one by one, because referenced objects may be missing too.
 
     Returns the statements that failed.
@@ -233,7 +236,7 @@ async def _link(living: Server, table: LostTable) -> tuple[tuple[str, str], ...]
     refused = []
     for statement in table.facts["statistics"] or ():
         try:
-            await living.run(statement)
+            await live.run(statement)
         except PgherdError as error:
             refused.append((statement, str(error)))
     for child, name, definition in table.facts["links"] or ():
@@ -241,7 +244,7 @@ async def _link(living: Server, table: LostTable) -> tuple[tuple[str, str], ...]
         add = f"ALTER TABLE {child} ADD CONSTRAINT {constraint} {checked} NOT VALID"
         for statement in (add, f"ALTER TABLE {child} VALIDATE CONSTRAINT {constraint}"):
             try:
-                await living.run(statement)
+                await live.run(statement)
             except PgherdError as error:
                 refused.append((statement, str(error)))
                 break

@@ -23,10 +23,10 @@ ON_ITS_WAY = timedelta(minutes=2)
 COMMIT, CLOSE = "SELECT txid_current()", "SELECT pg_switch_wal()"
 
 
-async def restorable_with(session: Session, name: str, moment: datetime) -> Sequence[Window]:
+async def restorable_with(session: Session, name: str, timestamp: datetime) -> Sequence[Window]:
     """Return the recovery windows, after a healthy primary has archived the WAL up to the target time."""
     windows = await restorable(session, name)
-    if not windows or not windows[-1].end - ON_ITS_WAY < moment <= datetime.now(UTC):
+    if not windows or not windows[-1].end - ON_ITS_WAY < timestamp <= datetime.now(UTC):
         return windows
     members = await look(session, name)
     if members.leader is None or not members.leader.healthy:
@@ -34,15 +34,15 @@ async def restorable_with(session: Session, name: str, moment: datetime) -> Sequ
     await rows(session, members.leader.name, members.superuser, COMMIT)
     (position,) = await rows(session, members.leader.name, members.superuser, CLOSE)
     end = asyncio.get_running_loop().time() + SENT_WITHIN
-    while not reaches(windows[-1], moment, position) and asyncio.get_running_loop().time() < end:
+    while not reaches(windows[-1], timestamp, position) and asyncio.get_running_loop().time() < end:
         await asyncio.sleep(PAUSE)
         windows = await restorable(session, name) or windows
     return windows
 
 
-def reaches(window: Window, moment: datetime, position: str) -> bool:
+def reaches(window: Window, timestamp: datetime, position: str) -> bool:
     """True if the archive has all WAL up to this position, which was written after the target time."""
-    return window.end >= moment and (not window.end_lsn or _number(window.end_lsn) >= _number(position))
+    return window.end >= timestamp and (not window.end_lsn or _number(window.end_lsn) >= _number(position))
 
 
 def _number(position: str) -> int:

@@ -15,7 +15,7 @@ from pgherd.client.objects import Object
 from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.errors import PgherdError
 
-NOT_TAKEN_ALONG = (
+OMITTED_FIELDS = (
     "clone", "standby", "streams", "enableLogicalBackup", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
 )  # fmt: skip
@@ -23,18 +23,18 @@ NOT_TAKEN_ALONG = (
 
 Its annotations would give the copy its DNS names and some of its clients. Its streams would publish events twice.
 """
-NOT_FROM_OUTSIDE = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
+LOAD_BALANCERS = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
 """Disabled in the copy: without the source's annotations, a load balancer might be public."""
 
 
 def beside(source: Object, name: str) -> dict[str, Any]:
     """The manifest of an independent single-member cluster with the source's settings."""
-    kept = {key: value for key, value in source["spec"].items() if key not in NOT_TAKEN_ALONG}
+    kept = {key: value for key, value in source["spec"].items() if key not in OMITTED_FIELDS}
     return {
         "apiVersion": source["apiVersion"],
         "kind": source["kind"],
         "metadata": {"name": name, "namespace": source["metadata"]["namespace"]},
-        "spec": {**kept, "numberOfInstances": 1, **dict.fromkeys(NOT_FROM_OUTSIDE, False)},
+        "spec": {**kept, "numberOfInstances": 1, **dict.fromkeys(LOAD_BALANCERS, False)},
     }
 
 
@@ -52,9 +52,13 @@ def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
     return ({**source, "spec": spec} if blamed else source), blamed
 
 
-def at_moment(source: Object, moment: datetime, name: str) -> dict[str, Any]:
+def at_moment(source: Object, timestamp: datetime, name: str) -> dict[str, Any]:
     """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
-    clone = {"cluster": source["metadata"]["name"], "uid": source["metadata"]["uid"], "timestamp": moment.isoformat()}
+    clone = {
+        "cluster": source["metadata"]["name"],
+        "uid": source["metadata"]["uid"],
+        "timestamp": timestamp.isoformat(),
+    }
     manifest = beside(source, name)
     return {**manifest, "spec": {**manifest["spec"], "clone": clone}}
 
@@ -79,17 +83,17 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
     return (*windows[:-1], replace(windows[-1], end=max(windows[-1].end, now))) if windows else ()
 
 
-def require(moment: datetime, windows: Sequence[Window]) -> None:
+def require(timestamp: datetime, windows: Sequence[Window]) -> None:
     """Raise PgherdError with the nearest restorable time if no window covers the target."""
     if not windows:
         raise PgherdError("nothing can be restored yet: there is no base backup. To fix: pgherd backup")
-    if any(window.start <= moment <= window.end for window in windows):
+    if any(window.start <= timestamp <= window.end for window in windows):
         return
     edges = [edge for window in windows for edge in (window.start, window.end)]
-    nearest = min(edges, key=lambda edge: abs(edge - moment)).astimezone(UTC)
-    cure = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest restorable time"
-    if moment > windows[-1].end:
+    nearest = min(edges, key=lambda edge: abs(edge - timestamp)).astimezone(UTC)
+    fix = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest restorable time"
+    if timestamp > windows[-1].end:
         reason = "that is after the last archived WAL"
     else:
-        reason = "that is before the oldest backup" if moment < windows[0].start else "the archive has a gap there"
-    raise PgherdError(f"{moment.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. To fix: {cure}")
+        reason = "that is before the oldest backup" if timestamp < windows[0].start else "the archive has a gap there"
+    raise PgherdError(f"{timestamp.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. To fix: {fix}")

@@ -18,7 +18,7 @@ from pgherd.client.recovery.restore import at_moment
 from pgherd.facts.temporary_clone import UNTIL
 
 USUAL = timedelta(hours=2)
-LEFT_BEHIND = frozenset(
+OMITTED_FIELDS = frozenset(
     {
         # Roles and databases come from the restored data.
         "databases", "grants", "preparedDatabases", "removal", "streams", "users", "usersIgnoringSecretRotation",
@@ -44,7 +44,7 @@ SWITCHED_OFF = ("enableBackupProof", "enableMasterLoadBalancer", "enableReplicaL
 
 
 @dataclass(frozen=True)
-class Effort:
+class RestoreCost:
     """Cost of a restore. ``seconds`` is the duration of the backup's test restore, if there was one."""
 
     stored: int
@@ -58,11 +58,11 @@ def usual_name(cluster: str) -> str:
     return name_of_copy(cluster, "-look")
 
 
-def look_at(source: Object, moment: datetime, name: str, until: datetime) -> dict[str, Any]:
+def look_at(source: Object, timestamp: datetime, name: str, until: datetime) -> dict[str, Any]:
     """Build the manifest of a clone that expires at ``until``."""
-    manifest = at_moment(source, moment, name)
+    manifest = at_moment(source, timestamp, name)
     manifest["metadata"]["annotations"] = {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
-    spec = {key: value for key, value in manifest["spec"].items() if key not in LEFT_BEHIND}
+    spec = {key: value for key, value in manifest["spec"].items() if key not in OMITTED_FIELDS}
     server = spec["postgresql"]
     spec["postgresql"] = {**server, "parameters": {**(server.get("parameters") or {}), READ_ONLY: "on"}}
     others = [entry for entry in spec.get("env") or () if entry["name"] != NOT_ARCHIVED["name"]]
@@ -72,18 +72,18 @@ def look_at(source: Object, moment: datetime, name: str, until: datetime) -> dic
     return {**manifest, "spec": {**spec, **dict.fromkeys(SWITCHED_OFF, False)}}
 
 
-def effort(content: ArchiveContent, moment: datetime) -> Effort | None:
+def restore_cost(content: ArchiveContent, timestamp: datetime) -> RestoreCost | None:
     """Estimate the cost of a restore. None if no backup precedes the target time."""
     by_name = {backup["name"]: backup for backup in content.backups}
-    before = [backup for backup in content.backups if datetime.fromisoformat(backup["finished"]) <= moment]
+    before = [backup for backup in content.backups if datetime.fromisoformat(backup["finished"]) <= timestamp]
     if not before:
         return None
     newest = max(before, key=lambda backup: datetime.fromisoformat(backup["finished"]))
     proof = newest.get("proof") or {}
-    return Effort(
+    return RestoreCost(
         stored=sum(backup["compressedSize"] or 0 for backup in _chain(newest, by_name)),
         data=newest["uncompressedSize"] or 0,
-        replayed=moment - datetime.fromisoformat(newest["finished"]),
+        replayed=timestamp - datetime.fromisoformat(newest["finished"]),
         seconds=proof.get("seconds") if not proof.get("problem") else None,
     )
 

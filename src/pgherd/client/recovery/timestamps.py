@@ -17,14 +17,14 @@ def read_time(text: str, now: datetime | None = None) -> datetime:
     clock, zone = _with_zone(text.strip(), now)
     try:
         today = now.astimezone(zone).date()
-        moment = datetime.combine(today, time.fromisoformat(clock)) if ":" in clock[:3] else None
-        moment = moment or datetime.fromisoformat(clock)
+        timestamp = datetime.combine(today, time.fromisoformat(clock)) if ":" in clock[:3] else None
+        timestamp = timestamp or datetime.fromisoformat(clock)
     except ValueError:
-        cure = "write 14:05 or 2026-12-31T14:05, with +01:00, Z or Europe/Berlin"
-        raise PgherdError(f"{text!r} is not a valid time. To fix: {cure}") from None
-    if moment.tzinfo:
-        return moment
-    return moment.replace(tzinfo=zone) if zone else moment.astimezone()
+        fix = "write 14:05 or 2026-12-31T14:05, with +01:00, Z or Europe/Berlin"
+        raise PgherdError(f"{text!r} is not a valid time. To fix: {fix}") from None
+    if timestamp.tzinfo:
+        return timestamp
+    return timestamp.replace(tzinfo=zone) if zone else timestamp.astimezone()
 
 
 def _with_zone(text: str, now: datetime) -> tuple[str, tzinfo | None]:

@@ -19,7 +19,7 @@ from pgherd.kube.exec_pipe import End, pipe
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
 
-PATIENCE = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
+SET_TIMEOUTS = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
 """Lock waits are limited, because a waiting lock request blocks other users of the table."""
 LONG = 24 * 3600.0
 """Timeout in seconds. Validating a foreign key scans the whole table."""
@@ -65,7 +65,7 @@ class Server:
 
     async def run(self, *statements: str) -> None:
         """Run the statements in one read-write transaction. Raises PgherdError with the server's message."""
-        text = "; ".join(("BEGIN READ WRITE", PATIENCE, *statements, "COMMIT"))
+        text = "; ".join(("BEGIN READ WRITE", SET_TIMEOUTS, *statements, "COMMIT"))
         await rows(self.session, self.pod, self.user, text, self.database, LONG)
 
 
@@ -79,10 +79,10 @@ async def server(session: Session, cluster: str, database: str) -> Server:
     return Server(session, cluster, members.leader.name, members.superuser, database)
 
 
-async def require_room(target: Server, size: int) -> None:
+async def require_disk_space(target: Server, size: int) -> None:
     """Raise PgherdError if the data would fill the target's volume."""
-    folder = await target.ask("SELECT to_json(pg_catalog.current_setting('data_directory'))")
-    command = Command(["df", "-Pk", folder], CONTAINER)
+    directory = await target.ask("SELECT to_json(pg_catalog.current_setting('data_directory'))")
+    command = Command(["df", "-Pk", directory], CONTAINER)
     done = await execute(target.session.kube, PODS.at(target.session.namespace, target.pod), command)
     words = done.stdout.decode().splitlines()[-1].split() if not done.exit_code else []
     free = int(words[3]) * 1024 if len(words) > 3 and words[3].isdigit() else None

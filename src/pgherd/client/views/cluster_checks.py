@@ -37,8 +37,8 @@ async def _definition(session: Session, name: str, intent: str) -> Check:
     try:
         definition = await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", name))
     except NotFound:
-        cure = "pgherd run installs it at startup; or: pgherd crd | kubectl apply --server-side -f -"
-        return Check(title, CheckState.WARNING, "not installed", cure)
+        fix = "pgherd run installs it at startup; or: pgherd crd | kubectl apply --server-side -f -"
+        return Check(title, CheckState.WARNING, "not installed", fix)
     except KubernetesError as error:
         return Check(title, CheckState.WARNING, str(error), "ask for permission to get customresourcedefinitions")
     if definition.metadata.annotations.get(fingerprint.APPLIED) == intent:
@@ -67,6 +67,6 @@ async def rights(session: Session) -> Check:
         return Check("rights", CheckState.WARNING, str(error))
     lacking = [str(right) for right, allowed in zip(needed, answers, strict=True) if not allowed]
     if lacking:
-        cure = "this checks your kubeconfig; the operator needs these permissions in its own role"
-        return Check("rights", CheckState.WARNING, f"may not: {', '.join(lacking)}", cure)
+        fix = "this checks your kubeconfig; the operator needs these permissions in its own role"
+        return Check("rights", CheckState.WARNING, f"may not: {', '.join(lacking)}", fix)
     return Check("rights", CheckState.OK, "this kubeconfig has the operator's permissions")

@@ -86,7 +86,7 @@ class Members:
         raise PgherdError(f"no member {member!r}; there are {', '.join(row.name for row in self.rows) or 'none'}")
 
 
-NOBODY = Members((), {}, Unknown("the cluster has no StatefulSet"))
+NO_MEMBERS = Members((), {}, Unknown("the cluster has no StatefulSet"))
 
 
 async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
@@ -97,7 +97,7 @@ async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) 
     try:
         statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
     except NotFound:
-        return NOBODY
+        return NO_MEMBERS
     labels = statefulset["spec"]["selector"].get("matchLabels") or {}
     pods = await pods_of(session, name, labels)
     view = await _ask(name, pods) if ask_patroni else Unknown("Patroni was not asked")

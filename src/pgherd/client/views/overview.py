@@ -8,10 +8,10 @@ from typing import Any
 
 from pgherd.client.objects import age, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
-from pgherd.client.recovery.expiry import told
+from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members, look, server_version
-from pgherd.client.views.poolers import look_at_poolers
+from pgherd.client.views.poolers import read_poolers
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
 from pgherd.facts.unknown import Unknown
@@ -45,7 +45,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
             }
             for operation in (await of_cluster(session, name))[:OPERATIONS_SHOWN]
         ],
-        "poolers": [asdict(row) for row in await look_at_poolers(session, name)],
+        "poolers": [asdict(row) for row in await read_poolers(session, name)],
         "services": await _services(session, members),
         "events": await _events(session, name),
     }
@@ -69,7 +69,7 @@ async def find(session: ReadingSession, name: str) -> dict[str, Any]:
 
 def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str, Any]:
     """The overview as plain data. ``runs`` is the running major version, if known."""
-    wanted = at_path(resource, ".spec.postgresql.version") or ""
+    desired = at_path(resource, ".spec.postgresql.version") or ""
     conditions = conditions_of(resource)
     status = resource.get("status")
     word = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
@@ -81,10 +81,10 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
             "now": _trouble(members),
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
-            "PostgreSQL": wanted if runs in ("", wanted) else f"{runs} (the manifest says {wanted})",
+            "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",
             "Patroni": ", ".join(patroni),
             "volume": at_path(resource, ".spec.volume.size") or "",
-            "look": told(resource),
+            "look": describe_clone(resource),
             "age": age(resource["metadata"].get("creationTimestamp", "")),
             "held back": conditions.get("Progressing", {}).get("message", "")
             if conditions.get("Progressing", {}).get("reason") == "Blocked"

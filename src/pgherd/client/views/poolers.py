@@ -25,7 +25,7 @@ class PoolerRow:
     starting: bool = False
 
 
-async def look_at_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow, ...]:
+async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow, ...]:
     """Read the cluster's poolers. Empty if the user may not list them."""
     names = (f"{cluster}-pooler", f"{cluster}-pooler-repl")
     selection = Selection(session.namespace, f"{LABEL} in ({','.join(names)})")

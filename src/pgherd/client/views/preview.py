@@ -96,9 +96,9 @@ class LookAhead:
 
 
 async def look_ahead(
-    session: Session, name: str, configuration: str, supposed: Supposition = NOTHING_CHANGED
+    session: Session, name: str, configuration: str, scenario: Supposition = NOTHING_CHANGED
 ) -> LookAhead:
-    """Forecast the operator's steps for the current state, or after the ``supposed`` change.
+    """Forecast the operator's steps for the current state, or after the ``scenario`` change.
 
     ``configuration`` is NAMESPACE/NAME, or empty to find the only one.
 
@@ -106,16 +106,16 @@ async def look_ahead(
     refuses the edited manifest.
     """
     key = Key(session.namespace, name)
-    if supposed.manifest is None:
+    if scenario.manifest is None:
         await find(session, name)
         ref = POSTGRESQLS.at(*key)
-        patch = supposed.patch
+        patch = scenario.patch
         resource = await (session.kube.get(ref) if patch is None else session.kube.try_patch(ref, patch))
     else:
-        answer = await send(session.kube, supposed.manifest, force_conflicts=True, dry_run=True)
+        answer = await send(session.kube, scenario.manifest, force_conflicts=True, dry_run=True)
         resource = decoding.decode(POSTGRESQLS.view, msgspec.json.encode(answer))
     settings = await of_cluster(session, configuration, resource.controller_id)
-    config = supposed.config or settings.config
+    config = scenario.config or settings.config
     caches = Caches(
         config.kubernetes.cluster_name_label,
         (POSTGRESQLS, *CHILDREN, *on_request(config), *await installed(session.kube)),
@@ -128,12 +128,12 @@ async def look_ahead(
         around = Surroundings(session.kube)
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
-        if not supposed.now and _waits_for_others(resource):
+        if not scenario.now and _waits_for_others(resource):
             observed = replace(observed, rollout_wait_reason=await _others_first(session, key, config, now))
-        if (operation := supposed.operation) is not None:
+        if (operation := scenario.operation) is not None:
             operations = {**observed.children.get(POSTGRES_OPERATIONS.kind, {}), operation.metadata.name: operation}
             observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
-        if supposed.now and isinstance(observed.manifest, Postgresql):
+        if scenario.now and isinstance(observed.manifest, Postgresql):
             observed = replace(observed, manifest=with_open_window(observed.manifest, now + OPEN_FOR))
         if is_going(observed):
             planned = plan_tear_down(observed, config, now)
@@ -159,14 +159,14 @@ async def look_ahead(
 
 
 def _at_once(
-    ahead: Forecast, foretell: Callable[[Observed], Forecast], observed: Observed, now: datetime
+    ahead: Forecast, predict: Callable[[Observed], Forecast], observed: Observed, now: datetime
 ) -> Forecast | None:
     """The forecast if the user ran all pending changes now. None if that makes no difference."""
     waits = any(item.begins for item in ahead.steps)
     if not (waits or ahead.blocked) or not isinstance(observed.manifest, Postgresql):
         return None
     opened = with_open_window(observed.manifest, now + OPEN_FOR)
-    at_once = foretell(replace(observed, manifest=opened, rollout_wait_reason=""))
+    at_once = predict(replace(observed, manifest=opened, rollout_wait_reason=""))
     return at_once if waits or len(at_once.steps) > len(ahead.steps) else None
 
 

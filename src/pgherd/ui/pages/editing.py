@@ -11,7 +11,7 @@ from pgherd.api.reference.fields import option_defaults
 from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
-from pgherd.client.operations.requests import opening
+from pgherd.client.operations.requests import open_window_annotation
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import LookAhead, Supposition, look_ahead
@@ -49,7 +49,7 @@ async def plan(visit: Visit) -> Page:
         return await editor(visit, key, replace(draft, remarks=()), notice=unchanged)
     if form.get("apply") == planned_for:
         if form.get("when") == "now":
-            patch["metadata"] = {"annotations": opening()}
+            patch["metadata"] = {"annotations": open_window_annotation()}
         await visit.kube.patch(POSTGRESQLS.at(*key), patch, version=resource["metadata"]["resourceVersion"])
         return go_to(address(key, "/history"))
     try:

@@ -48,8 +48,8 @@ async def check(invocation: Invocation) -> None:
         try:
             await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", DEFINITION))
         except NotFound:
-            cure = "pgherd crd | kubectl apply --server-side -f -"
-            raise PgherdError(f"{DEFINITION} is not installed. To fix: {cure}") from None
+            fix = "pgherd crd | kubectl apply --server-side -f -"
+            raise PgherdError(f"{DEFINITION} is not installed. To fix: {fix}") from None
         output.say(f"{DEFINITION} is installed")
 
 
@@ -60,8 +60,8 @@ async def send(invocation: Invocation, file: str, *, exists: bool, yes: bool = F
             name = manifest.content["metadata"]["name"]
             ref = POSTGRESQLS.at(invocation.namespace_of(manifest.content, session.namespace), name)
             if (await session.kube.find(ref) is not None) is not exists:
-                cure = "create it" if exists else "change it with update"
-                raise PgherdError(f"{ref} {'does not exist' if exists else 'exists'}. To fix: {cure}")
+                fix = "create it" if exists else "change it with update"
+                raise PgherdError(f"{ref} {'does not exist' if exists else 'exists'}. To fix: {fix}")
         await apply_file(session, file, ApplyOptions(yes=yes), invocation)
 
 
@@ -90,13 +90,13 @@ async def scale(invocation: Invocation, cluster: str, members: int, *, yes: bool
 
 async def add_user(invocation: Invocation, cluster: str, name: str, privileges: str) -> None:
     """Add a role or flags, keeping existing flags. Raises PgherdError for an unknown flag."""
-    wanted = [flag.strip().upper() for flag in privileges.split(",") if flag.strip()]
-    if unknown := [flag for flag in wanted if flag not in FLAGS]:
+    desired = [flag.strip().upper() for flag in privileges.split(",") if flag.strip()]
+    if unknown := [flag for flag in desired if flag not in FLAGS]:
         raise PgherdError(f"{', '.join(unknown)}: no such privilege. To fix: choose from {', '.join(FLAGS)}")
     async with invocation.session() as session:
         present = (await _spec(session, cluster)).get("users") or {}
         known = {str(flag).upper(): flag for flag in present.get(name) or ()}
-        flags = [*known.values(), *(flag.lower() for flag in wanted if flag not in known)]
+        flags = [*known.values(), *(flag.lower() for flag in desired if flag not in known)]
         await change_one(session, cluster, {"spec": {"users": {name: flags}}}, ChangeOptions())
 
 
@@ -124,8 +124,8 @@ async def enlarge(invocation: Invocation, cluster: str, size: str) -> None:
             output.say(f"the volumes of {cluster} are already {present}")
             return
         if parse(size) < parse(present):
-            cure = f"pgherd set {cluster} volume.size={size} lowers a request that the volumes have not grown to"
-            raise PgherdError(f"{size} is less than the current {present}, and no volume can shrink. To fix: {cure}")
+            fix = f"pgherd set {cluster} volume.size={size} lowers a request that the volumes have not grown to"
+            raise PgherdError(f"{size} is less than the current {present}, and no volume can shrink. To fix: {fix}")
         await change_one(session, cluster, {"spec": {"volume": {"size": size}}}, ChangeOptions())
 
 
