@@ -1,4 +1,4 @@
-"""The commands as a person calls them, and the API server that they talk to."""
+"""Runs commands as a user would, against a test API server."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[2]
 
 @dataclass(frozen=True)
 class Server:
-    """An API server with our definitions; ``home`` is one of nobody, so that no local cluster is found."""
+    """An API server with our definitions; ``home`` is empty, so that no local cluster is found."""
 
     kubeconfig: Path
     home: Path

@@ -1,4 +1,4 @@
-"""``pgherd apply``: what is wrong is said with its line before anything is sent; then the API server's word counts."""
+"""``pgherd apply`` reports errors with their lines before it sends anything."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_the_example_is_right() -> None:
         ("    - superuser", "    - almighty", 13, "spec.users.zalando[0]", '"almighty"'),
     ],
 )
-def test_a_wrong_value_is_named_with_line_path_and_cure(old: str, new: str, line: int, path: str, value: str) -> None:
+def test_a_wrong_value_is_named_with_line_path_and_fix(old: str, new: str, line: int, path: str, value: str) -> None:
     assert old in EXAMPLE
     ((found, fault),) = faults(EXAMPLE.replace(old, new))
     assert (found, fault.path, fault.value) == (line, path, value)
@@ -175,7 +175,7 @@ async def test_files_that_hold_nothing_or_are_not_there(server: Server, tmp_path
         await apply(server.invocation, [str(broken)], ApplyOptions())
 
 
-async def test_what_cannot_be_foretold_is_asked_about_on_a_terminal(server: Server, tmp_path: Path) -> None:
+async def test_a_change_without_a_preview_needs_confirmation_on_a_terminal(server: Server, tmp_path: Path) -> None:
     """With several operators nothing can be, and each change would be sent without a question."""
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE)
@@ -202,7 +202,7 @@ async def test_what_cannot_be_foretold_is_asked_about_on_a_terminal(server: Serv
 
 
 async def test_a_cluster_that_exists_keeps_what_no_new_one_could_have(server: Server, tmp_path: Path) -> None:
-    """Else nobody could apply a change of a cluster that runs, from a file that was right when it was made."""
+    """Otherwise a manifest that was valid at creation could no longer update its running cluster."""
     file, name = tmp_path / "a.yaml", "ferry-" + "x" * 48
     text = EXAMPLE.replace("acid-minimal-cluster", name).replace(
         'version: "18"', 'version: "18"\n    parameters: {ssl: "off"}'

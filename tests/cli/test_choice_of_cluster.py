@@ -1,4 +1,4 @@
-"""Which kubeconfig a command uses: predictable, and never the local cluster against a person's word."""
+"""Selection of the kubeconfig. The local cluster never overrides the user's choice."""
 
 from __future__ import annotations
 

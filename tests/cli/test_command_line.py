@@ -168,6 +168,6 @@ def test_a_member_is_named_once(words: str, said: str) -> None:
     ],
 )
 def test_who_only_wants_to_know_changes_nothing(words: str) -> None:
-    """Where nothing can be foretold, the command is refused."""
+    """A command without a preview rejects --dry-run."""
     result = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
     assert result.exit_code == 2, result.output

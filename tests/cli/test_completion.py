@@ -1,4 +1,4 @@
-"""kubectl asks a program beside the plugin for completions, in a form of its own."""
+"""kubectl's completion protocol for plugins."""
 
 from __future__ import annotations
 

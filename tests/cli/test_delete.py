@@ -1,4 +1,4 @@
-"""``pgherd delete`` waits for what it says."""
+"""``pgherd delete`` waits until the pods are deleted."""
 
 from __future__ import annotations
 

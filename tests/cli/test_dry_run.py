@@ -34,7 +34,7 @@ BACKUPS = {
 
 
 @pytest.mark.parametrize("words", ["--confirm", "--from-dump latest"])
-async def test_a_restore_is_only_foretold(server: Server, words: str) -> None:
+async def test_a_restore_is_only_previewed(server: Server, words: str) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"
     await server.kube.create(POSTGRESQLS, manifest)

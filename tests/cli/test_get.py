@@ -64,7 +64,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     assert with_namespace.out.startswith("postgresql default/acid-minimal-cluster\n")
 
 
-async def test_what_destroys_is_not_done_where_nobody_can_be_asked(server: Server) -> None:
+async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"
     await server.kube.create(POSTGRESQLS, manifest)
@@ -72,15 +72,15 @@ async def test_what_destroys_is_not_done_where_nobody_can_be_asked(server: Serve
     assert refused.code == 1
     assert f"on {server.kube.connection.server}" in refused.err
     assert "--yes" in refused.err
-    foretold = await server.pgherd("delete", "acid-minimal-cluster", "--dry-run")
-    assert (foretold.code, foretold.out) == (0, "It has no volumes.\n")
+    previewed = await server.pgherd("delete", "acid-minimal-cluster", "--dry-run")
+    assert (previewed.code, previewed.out) == (0, "It has no volumes.\n")
     assert len(await server.kube.list(POSTGRESQLS)) == 1
     done = await server.pgherd("delete", "acid-minimal-cluster", "--yes")
     assert (done.code, done.out) == (0, "postgresqls.acid.zalan.do/acid-minimal-cluster deleted\n")
     assert await server.kube.list(POSTGRESQLS) == []
 
 
-async def test_no_server_is_code_3_and_says_the_cure(server: Server) -> None:
+async def test_no_server_is_code_3_and_names_the_fix(server: Server) -> None:
     server.home.mkdir()
     config = yaml.safe_load(server.kubeconfig.read_text())
     config["clusters"][0]["cluster"]["server"] = "http://127.0.0.1:1"

@@ -1,4 +1,4 @@
-"""Ctrl-C ends a command, and not what it has asked for: it says so, and what is left half-way."""
+"""After Ctrl-C, a command reports the work that continues or is incomplete."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ KREW = "sigs.k8s.io/krew/cmd/{}@v0.4.3"
 
 @dataclass(frozen=True)
 class Release:
-    """What ``hack/krew`` wrote, which a web server also offers at the addresses that the manifest names.
+    """The output of ``hack/krew``, which a web server also offers at the addresses that the manifest names.
 
     ``programs``: folders with ``kubectl``, ``kubectl krew`` and krew's judge of manifests.
     """

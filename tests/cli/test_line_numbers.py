@@ -57,15 +57,15 @@ def test_text_that_is_no_yaml_says_where(text: str, where: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "cure"),
+    ("text", "fix"),
     [
         ("```yaml\na: 1\n```\n", "they belong to Markdown"),
         ("a:\u00a0 b\nc: 1\n", r"invisible character U\+00A0"),
         ("a: \u3000b\nc: 1\nd: [\ne: 1\n", "fix the indentation"),
     ],
 )
-def test_text_that_was_copied_from_a_page_has_its_own_cure(text: str, cure: str) -> None:
-    with pytest.raises(ManifestError, match=cure):
+def test_text_that_was_copied_from_a_page_has_its_own_fix(text: str, fix: str) -> None:
+    with pytest.raises(ManifestError, match=fix):
         documents(text, "file")
 
 

@@ -64,7 +64,7 @@ async def test_roles_lags_and_the_superuser_need_no_configuration(server: Server
         choose(members, "7")
 
 
-async def test_what_nobody_says_is_not_made_up(server: Server) -> None:
+async def test_unreported_values_stay_unknown(server: Server) -> None:
     session = Session(server.kube, "default")
     assert (await look(session, "acid-a")).rows == ()
     await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))

@@ -1,4 +1,4 @@
-"""What a terminal is shown."""
+"""Control characters are escaped in terminal output."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from pgherd.cli import output
 
 
-def test_nobody_steers_the_terminal_by_the_name_of_a_table(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_table_name_cannot_control_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:
     """The name may stand in the list of what would be lost, and hide the line above it."""
     name = "a\x1b[1A\x1b[2K\r\x9b2Jb"
     output.say(name)

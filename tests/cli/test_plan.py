@@ -1,4 +1,4 @@
-"""``pgherd plan`` on an API server without an operator: what would be made, what differs, and no secret in it."""
+"""``pgherd plan`` without an operator: steps, differences and warnings, without secrets."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ async def test_now_is_written_on_the_cluster_with_its_end(server: Server) -> Non
 
 
 async def test_the_next_apply_is_another_change(server: Server) -> None:
-    """What an apply says with "now" does not hold for the one after it."""
+    """``--now`` does not carry over to the next apply."""
     file = str(ROOT / "examples/minimal.yaml")
     for now in (True, False):
         await apply(server.invocation, [file], ApplyOptions(yes=True, now=now))
@@ -111,13 +111,13 @@ async def test_the_next_apply_is_another_change(server: Server) -> None:
 
 async def test_no_password_is_shown(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     await make_cluster(server)
-    look = await look_ahead(await _session(server), NAME, "")
-    assert look.planned.context is not None
-    passwords = [one.password.reveal() for one in look.planned.context.credentials.values()]
+    result = await look_ahead(await _session(server), NAME, "")
+    assert result.planned.context is not None
+    passwords = [one.password.reveal() for one in result.planned.context.credentials.values()]
     assert len(passwords) == 4
     for form in Format:
         await show(server.invocation, NAME, PlanOptions(reasons=True, form=form))
-    told = capsys.readouterr().out + repr(look)
+    told = capsys.readouterr().out + repr(result)
     assert not [password for password in passwords if password in told]
     assert "password" not in told.lower() or "with a password" in told
 
@@ -126,19 +126,19 @@ async def test_the_configuration_is_found_or_must_be_named(server: Server) -> No
     await make_cluster(server)
     session = await _session(server)
     await make_configuration(server, "first", docker_image="one:1")
-    look = await look_ahead(session, NAME, "")
-    assert look.configuration == "OperatorConfiguration default/first"
-    assert look.planned.context is not None
-    assert look.planned.context.config.docker_image == "one:1"
+    result = await look_ahead(session, NAME, "")
+    assert result.configuration == "OperatorConfiguration default/first"
+    assert result.planned.context is not None
+    assert result.planned.context.config.docker_image == "one:1"
     await server.kube.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}})
     await make_configuration(server, "another-operators", "other", docker_image="other:1")
     assert (await look_ahead(session, NAME, "")).configuration == "OperatorConfiguration default/first"
     await make_configuration(server, "second", docker_image="two:2")
     with pytest.raises(PgherdError, match=r"default/first, default/second.*--configuration"):
         await look_ahead(session, NAME, "")
-    look = await look_ahead(session, NAME, "default/second")
-    assert look.planned.context is not None
-    assert look.planned.context.config.docker_image == "two:2"
+    result = await look_ahead(session, NAME, "default/second")
+    assert result.planned.context is not None
+    assert result.planned.context.config.docker_image == "two:2"
 
 
 async def test_a_cluster_that_is_not_there_is_named_with_those_that_are(server: Server) -> None:
@@ -153,7 +153,7 @@ async def _session(server: Server) -> Any:
     return Session(server.kube, "default")
 
 
-async def test_an_operation_is_foretold_and_not_asked_for(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_an_operation_is_previewed_and_not_asked_for(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     await make_cluster(server)
     await ask(server.invocation, NAME, OperationRequest("Switchover", dry_run=True))
     assert capsys.readouterr().out == (
@@ -162,7 +162,7 @@ async def test_an_operation_is_foretold_and_not_asked_for(server: Server, capsys
     assert await server.kube.list(POSTGRES_OPERATIONS) == []
 
 
-async def test_an_edited_manifest_is_foretold_and_not_stored(
+async def test_an_edited_manifest_is_previewed_and_not_stored(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     await make_cluster(server)
@@ -180,7 +180,7 @@ async def test_an_edited_manifest_is_foretold_and_not_stored(
     assert (await server.kube.get(POSTGRESQLS.whole().at("default", NAME)))["spec"] == stored
 
 
-async def test_faults_are_named_before_anything_is_foretold(server: Server, tmp_path: Path) -> None:
+async def test_faults_are_named_before_anything_is_previewed(server: Server, tmp_path: Path) -> None:
     await make_cluster(server)
     file = tmp_path / "edited.yaml"
     file.write_text((ROOT / "examples/minimal.yaml").read_text().replace("size: 1Gi", "size: 1Gii"))

@@ -1,4 +1,4 @@
-"""``pgherd plan`` for a person who may see less than the operator: the rest of the plan, and what is not known."""
+"""``pgherd plan`` for a user with fewer permissions than the operator."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def limited(server: Server, cluster: Cluster) -> tuple[Server, Faults]:
 async def planned(
     limited: tuple[Server, Faults], capsys: pytest.CaptureFixture[str], refused: list[str], **options: Any
 ) -> Any:
-    """The plan, for programs, of somebody to whom these plurals are ``refused``."""
+    """The JSON plan for a user to whom these resources are ``refused``."""
     server, faults = limited
     configuration = {
         "apiVersion": "acid.zalan.do/v1",

@@ -1,7 +1,7 @@
-"""A person can take any documented manifest of the reference, render it, and see nothing missing.
+"""Every documented manifest of the Zalando operator renders completely.
 
 The worked examples of the specification (spec objects 17 to 19) go through the command as files, and the manifests of
-the reference that the specification only describes are listed with every object that they lead to (spec objects 1.1).
+that operator which the specification only describes are listed with all their objects (spec objects 1.1).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ IN_THE_CLUSTER_ONLY = {"USE_WALG_BACKUP", "AWS_REGION", "AWS_ACCESS_KEY_ID", "AW
 
 
 def rendered(folder: Path, manifest: dict[str, Any], **options: Any) -> dict[str, dict[str, Any]]:
-    """What the command prints, by ``Kind/name``; ``options`` are those of the configuration by leaf key."""
+    """The rendered objects by ``Kind/name``; ``options`` are those of the configuration by leaf key."""
     sections: dict[str, Any] = {}
     paths = {option.key: option for option in all_options().values()}
     for key, value in options.items():
@@ -83,7 +83,7 @@ def _without_cluster(value: Any) -> None:
 
 
 def named(cluster: str, *secrets: str, more: tuple[str, ...] = ()) -> set[str]:
-    """What every cluster has, the Secrets of its further roles, and more."""
+    """The objects of every cluster, the Secrets of its further roles, and more."""
     return {
         *SHARED,
         f"Service/{cluster}",
@@ -101,7 +101,7 @@ def pooler(cluster: str) -> tuple[str, ...]:
 
 
 def lowest() -> dict[str, Any]:
-    """The reference's smallest manifest with the lowest version."""
+    """The Zalando operator's smallest manifest with the lowest version."""
     manifest = minimal()
     manifest["spec"]["postgresql"]["version"] = "14"
     return manifest

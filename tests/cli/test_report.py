@@ -1,4 +1,4 @@
-"""``pgherd report``: a bundle that may be sent to others has no secret, wherever one stood."""
+"""The bundle of ``pgherd report`` contains no secrets."""
 
 from __future__ import annotations
 

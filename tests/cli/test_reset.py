@@ -1,4 +1,4 @@
-"""``pgherd local reset`` removes databases, and nothing that pgherd has not made."""
+"""``pgherd local reset`` deletes only files that pgherd created."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pgherd.cli.local.home import Home, LocalSettings
 
 
 def test_files_of_others_stay(tmp_path: Path) -> None:
-    """``PGHERD_HOME`` may be a project's folder, or somebody's home."""
+    """``PGHERD_HOME`` may be a project's directory or a user's home."""
     home = Home(tmp_path)
     home.prepare(LocalSettings("127.3.0.0/24"))
     (home.data / "pods").mkdir(parents=True)
@@ -20,7 +20,7 @@ def test_files_of_others_stay(tmp_path: Path) -> None:
 
 
 def test_settings_that_cannot_be_read_are_removed(tmp_path: Path) -> None:
-    """Every other command names this one as the cure."""
+    """Every other command names this one as the fix."""
     home = Home(tmp_path)
     home.settings_file.write_text("{")
     reset(tmp_path, yes=True)

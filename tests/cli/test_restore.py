@@ -78,7 +78,7 @@ def test_a_parameter_with_which_the_source_does_not_start_is_left_out(reason: st
     assert set(restored["spec"]["postgresql"]["parameters"]) == set(given) - set(left_out)
 
 
-def test_a_moment_that_nobody_can_restore_is_refused_with_the_nearest_one() -> None:
+def test_a_time_outside_the_archive_is_refused_with_the_nearest_one() -> None:
     windows = as_windows(
         [
             {"start": "2026-12-17T10:00:00Z", "end": "2026-12-17T13:00:00Z"},
@@ -126,7 +126,7 @@ def test_what_is_no_time_is_refused(text: str) -> None:
         read_time(text, MOMENT)
 
 
-def test_a_look_takes_along_what_the_data_need_and_nothing_that_writes_or_costs() -> None:
+def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs() -> None:
     busy = {
         "users": {"app": []},
         "databases": {"app": "app"},
@@ -139,9 +139,9 @@ def test_a_look_takes_along_what_the_data_need_and_nothing_that_writes_or_costs(
         "sidecars": [{"name": "metrics"}],
     }
     source = {**SOURCE, "spec": {**SOURCE["spec"], **busy}}  # type: ignore[dict-item]
-    look = look_at(source, MOMENT, "acid-shop-look", MOMENT)
-    assert look["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z"}
-    assert look["spec"] == {
+    clone = look_at(source, MOMENT, "acid-shop-look", MOMENT)
+    assert clone["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z"}
+    assert clone["spec"] == {
         "teamId": "acid",
         "numberOfInstances": 1,
         "volume": {"size": "9Gi"},

@@ -1,4 +1,4 @@
-"""Which Job restores a dump."""
+"""The Job that restores a logical backup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Texts for others: values that are known to be secret, and whatever looks like one."""
+"""Scrubbing removes known secrets and anything that looks like one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``pgherd set`` and its like send a single field, of the very cluster that the forecast was made for."""
+"""``pgherd set`` and related commands patch only the version that they previewed."""
 
 from __future__ import annotations
 

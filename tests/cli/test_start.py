@@ -1,4 +1,4 @@
-"""Flags and environment variables of the reference (spec api 3.8, 3.9): each has its effect, and shows."""
+"""The Zalando operator's flags and environment variables take effect (spec api 3.8, 3.9)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tables: as they are for programs, folded for people whose terminal is narrow."""
+"""Tables wrap on a narrow terminal, but not in a pipe."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ WHEN                  WHY                           NAME
 
 @pytest.fixture
 def print_at(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Callable[[int], str]:
-    """What a terminal of so many columns gets; 0: what a file gets."""
+    """The output on a terminal of this width, or in a file if the width is 0."""
 
     def printed(columns: int) -> str:
         monkeypatch.setenv("TERM", "xterm")

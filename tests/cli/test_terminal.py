@@ -30,7 +30,7 @@ sys.exit(asyncio.run(main()))
 
 
 class Keyboard:
-    """What a person has: keys and a screen."""
+    """The user's side of a terminal: keyboard and screen."""
 
     def __init__(self, terminal: int) -> None:
         self.terminal = terminal

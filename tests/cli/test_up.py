@@ -174,7 +174,7 @@ async def the_shown_line_works(machine: Machine, screen: str) -> None:
 
 
 async def the_console_lets_one_browser_in(machine: Machine, screen: str) -> None:
-    """By the link on the screen; then `pgherd console` knows another."""
+    """Sign in with the printed link. `pgherd console` then prints a new one."""
     link = re.search(r"^console +(\S+)", screen, re.M)
     assert link, screen
     jar = aiohttp.CookieJar(unsafe=True)
@@ -241,7 +241,7 @@ async def everything_is_killed_but_the_pods(machine: Machine) -> None:
 
 async def switched(machine: Machine) -> None:
     before = next(name for name, member in (await machine.members()).items() if member["role"] == "leader")
-    # After all these kills the replica may not be on the leader's timeline yet: nobody can take over, which is said.
+    # After all these kills the replica may not be on the leader's timeline yet: it cannot be promoted then.
     async with asyncio.timeout(240):
         while (done := await machine.pgherd("switchover", NAME, "--yes")).code:
             assert "no member can take over" in done.err or "Patroni" in done.err, done.err

@@ -1,4 +1,4 @@
-"""Fields as people write them on a command line become the patch that they mean."""
+"""Command-line assignments become merge patches."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Logs of several pods, as one would read them side by side."""
+"""Parsing and merging the logs of several pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The manifest of a look into the past has what the data and the pod of its source need."""
+"""A temporary clone keeps the source's fields that its data and pod need."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What WAL-G says of its backups, in the words of our own lists."""
+"""WAL-G's backup list is converted to pgarchive's format."""
 
 from __future__ import annotations
 
