@@ -67,12 +67,12 @@ async def _run(command: Sequence[str], descriptors: Sequence[int]) -> Pair:
     try:
         process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe, pass_fds=descriptors)
     except FileNotFoundError:
-        raise LocalError("a certificate has to be made: install openssl where the operator runs") from None
+        raise LocalError("cannot create a certificate: install openssl where the operator runs") from None
     output, complaint = await process.communicate()
     text = output.decode()
     certificate, key = _CERTIFICATE.search(text), _KEY.search(text)
     if process.returncode or certificate is None or key is None:
-        raise LocalError(f"openssl made no certificate: {complaint.decode().strip()[-200:]}")
+        raise LocalError(f"openssl failed to create a certificate: {complaint.decode().strip()[-200:]}")
     return Pair(certificate[0], Secret(key[0]))
 
 

@@ -52,7 +52,7 @@ async def http_get(url: str, headers: Mapping[str, str], tls: SSLContext | None 
         response.begin()
         return Answer(response.status, dict(response.getheaders()), response.read())
     except HTTPException as error:
-        raise ConnectionError(f"the answer is cut or no HTTP: {type(error).__name__}") from None
+        raise ConnectionError(f"the response is truncated or not HTTP: {type(error).__name__}") from None
 
 
 class _Received:

@@ -278,7 +278,7 @@ def test_clusters_outlive_their_definition(at: Audited, helm: Helm, tmp_path: Pa
         if finalizers:
             eventually(lambda: "deletion is held back" in conditions(at, namespace), "the deletion is held back")
             take_finalizers_away(at)
-        eventually(lambda: f"{namespace}/acid-minimal-cluster: its resource went" in log.read_text(), "it is seen")
+        eventually(lambda: f"{namespace}/acid-minimal-cluster: the resource is gone" in log.read_text(), "it is seen")
         eventually(lambda: at.server.call("GET", crd).code == 404, "the CRD is gone")
         assert {path: uids(at, path.format(namespace)) for path in CHILDREN} == before
         at.server.call("POST", CRDS, postgresql_crd())

@@ -141,7 +141,7 @@ async def test_one_with_faults_is_refused_as_a_whole_with_all_of_them(
         assert live() is before
         assert life.woken == 0
         assert live.verdict is not None
-        for part in ("resync_period", "ready_wait_timeout", "the last valid configuration counts"):
+        for part in ("resync_period", "ready_wait_timeout", "the last valid configuration stays in effect"):
             assert part in live.verdict.message
             assert part in caplog.text
         await until(lambda: "ConfigurationInvalid" in life.events(), "a warning on the object")
@@ -181,8 +181,8 @@ async def test_options_that_went_into_what_runs_keep_their_value_and_say_so(
         await until(lambda: "RestartNeeded" in life.events(), "an event")
         await until(lambda: life.condition().get("reason") == "Warnings", "the condition")
         for option in ("workers", "kubernetes.cluster_name_label"):
-            assert f"{option}: counts from the next start of the operator" in life.condition()["message"]
-            assert f"{option}: counts from the next start" in caplog.text
+            assert f"{option}: takes effect at the next start of the operator" in life.condition()["message"]
+            assert f"{option}: takes effect at the next start" in caplog.text
     async with life.operating() as live:
         assert (live().workers, live().kubernetes.cluster_name_label) == (9, "other")
         await until(lambda: life.condition().get("reason") == "Valid", "nothing is left to say")
@@ -201,7 +201,7 @@ async def test_a_deleted_one_changes_nothing_and_a_new_one_counts(life: Life, ca
     life.create(docker_image="one:1")
     async with life.operating() as live:
         life.cluster.api.delete(OBJECTS, NAMESPACE, "settings")
-        await until(lambda: "goes on with its last configuration" in caplog.text, "a word about it")
+        await until(lambda: "keeps its last configuration" in caplog.text, "a word about it")
         assert live().docker_image == "one:1"
         life.create(docker_image="two:2")
         await until(lambda: live().docker_image == "two:2", "the new one")

@@ -39,7 +39,7 @@ async def test_no_word_of_another_cluster_counts(theirs: Group) -> None:
     pods = [decoding.decode(Pod, body)]
     async with aiohttp.ClientSession() as http:
         found = await ask_members(http, pods, "spilo-role", "ours")
-        assert found == Unknown(f"Patroni at {HERE} is of cluster theirs")
+        assert found == Unknown(f"Patroni at {HERE} belongs to cluster theirs")
         assert isinstance(await ask_members(http, pods, "spilo-role", "theirs"), PatroniCluster)
 
 

@@ -48,7 +48,7 @@ def test_what_was_promised_is_what_happens(visitor: Visitor, two: Cluster) -> No
     page.goto(f"{visitor.origin}/")
     page.get_by_role("link", name=two.name, exact=True).first.click()
     expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
-    expect(page.get_by_text("Both members are well")).to_be_visible(timeout=MILLISECONDS)
+    expect(page.get_by_text("Both members are healthy")).to_be_visible(timeout=MILLISECONDS)
     picture(page, "cluster")
 
     page.get_by_role("link", name="Edit").last.click()
@@ -79,7 +79,7 @@ def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor,
         shared.kill_pod(lost)
         expect(primary).to_contain_text(heir, timeout=MILLISECONDS)
     assert page.evaluate("window.sameDocument"), "the page was not loaded anew"
-    eventually(two.well, "both members are well again")
+    eventually(two.well, "both members are healthy again")
     page.get_by_role("link", name="History", exact=True).click()
     entry = page.locator("summary", has_text=f"automatic failover: {heir} took over").first
     expect(entry).to_contain_text("another member took over", timeout=MILLISECONDS)
@@ -102,7 +102,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
         eventually(lambda: two.primary() not in ("", left), "another one leads")
     finally:
         shared.api.merge(node, {"spec": {"unschedulable": None}})
-    eventually(two.well, "both members are well")
+    eventually(two.well, "both members are healthy")
 
 
 def test_pages_fit_a_telephone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:

@@ -313,7 +313,7 @@ def recovery_page(visitor: Visitor, shop: Cluster, zone: str, chosen: datetime) 
 def restored_rows(page: Page, shop: Cluster, name: str) -> list[datetime]:
     """Of the new cluster that is made by keyboard alone, from the moment that the page shows."""
     write(page, "In a new cluster", name)
-    for button in ("Review the plan", "Make the cluster"):
+    for button in ("Review the plan", "Create the cluster"):
         expect(page.get_by_role("button", name=button)).to_be_visible(timeout=MILLISECONDS)
         tab_to(page, button)
         page.keyboard.press("Enter")

@@ -118,9 +118,9 @@ async def test_two_looks_that_agree_are_believed_and_a_change_is_not(api: TeamsA
         ((500, "{}"), "answers 500"),
         ((404, "{}"), "knows no such team (404)"),
         ((302, ""), "answers 302"),
-        ((200, '["ann"]'), "answers with something else than a team"),
-        ((200, '{"member": "ann"}'), "answers with something else than a team"),
-        ((200, '{"member": ["ann'), "answers with something else than a team"),
+        ((200, '["ann"]'), "did not return a team"),
+        ((200, '{"member": "ann"}'), "did not return a team"),
+        ((200, '{"member": ["ann'), "did not return a team"),
     ],
     ids=str,
 )

@@ -148,7 +148,7 @@ async def test_no_failover_once_a_leader_takes_writes(clients: dict[str, Patroni
             return clients[leader.name if address == leader.host else replica]
 
     async with aiohttp.ClientSession() as session:
-        with pytest.raises(PatroniError, match=f"{leader.name} leads by now"):
+        with pytest.raises(PatroniError, match=f"{leader.name} is now the primary"):
             await failover(AtTheirPorts(session), Failover(reason="", member=replica, address="127.0.0.2"))
     after = (await settled(clients["demo-0"])).leader
     assert after is not None
@@ -222,7 +222,7 @@ async def test_nobody_answers() -> None:
         client = PatroniClient(session, "127.0.0.1", port=free_port("127.0.0.1"))
         with pytest.raises(Unreachable, match="GET /cluster"):
             await client.cluster()
-        with pytest.raises(Unreachable, match="no IP address"):
+        with pytest.raises(Unreachable, match="not an IP address"):
             PatroniClient(session, "")
 
 

@@ -234,7 +234,7 @@ async def test_dropping_privileges_drops_no_table(cluster: Cluster) -> None:
     async with connect(cluster.server.address("shop"), writable=True) as inside:
         (failure,) = await run_sql_steps(inside, [DropPrivileges(reason="", role="app", database="shop")])
     assert isinstance(failure, Failure)
-    assert "something belongs to the role by now" in str(failure)
+    assert "the role now owns objects" in str(failure)
     assert await cluster.run("SELECT to_regclass('data.of_app')::text") == [("data.of_app",)]
 
 

@@ -112,7 +112,7 @@ async def test_a_taken_port_is_named_and_the_operator_works(world: World) -> Non
         async with world.operator(PGHERD_LISTEN=place) as operator:
             await until(lambda: f"_{operator.process.pid}_" in world.holder(), "it leads")
             await until(lambda: place in operator.said, "it says so")
-            assert re.search(rf"nobody can listen on {place}.*Cure", operator.said)
+            assert re.search(rf"cannot listen on {place}.*To fix", operator.said)
             world.create_cluster("acid-a")
             await until(lambda: world.cluster.api.list("services", "herd"), "it works")
             assert operator.process.returncode is None

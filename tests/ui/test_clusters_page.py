@@ -10,7 +10,7 @@ from pgherd.ui.pages.clusters import PER_PAGE, _in_place
 
 
 def rows(*names: str, **health: Health) -> tuple[Row, ...]:
-    return search([Row("default", name, health.get(name, Health.WELL), "", False) for name in names], "")
+    return search([Row("default", name, health.get(name, Health.HEALTHY), "", False) for name in names], "")
 
 
 def test_rows_keep_their_places() -> None:

@@ -27,7 +27,7 @@ def test_the_archive_is_listed_or_said_to_be_missing(archived: bool) -> None:
     )
     assert ("any point in time since 01 Mar 10:00 can be restored" in shown) == archived
     assert ("reports no archive" in shown) == (not archived)
-    assert ("Stays" in shown) == archived
+    assert ("Will be kept" in shown) == archived
 
 
 def test_a_long_name_breaks_after_its_separators() -> None:

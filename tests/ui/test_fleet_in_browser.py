@@ -123,7 +123,7 @@ def served_in(visitor: Visitor, page: Page, path: str) -> float:
 def test_a_thousand_clusters_are_found_at_once(visitor: Visitor) -> None:
     """The list, a search and the next page."""
     page = visitor.open("/")
-    expect(page.get_by_role("heading", level=1)).to_have_text("1,000 of 1,000 clusters are as wanted")
+    expect(page.get_by_role("heading", level=1)).to_have_text("1,000 of 1,000 clusters are in the desired state")
     assert page.locator("tbody tr").count() == PER_PAGE
     page.get_by_role("link", name="Next").click()
     expect(page.get_by_text("51 to 100 of 1,000")).to_be_visible()
@@ -157,7 +157,7 @@ def test_one_cause_is_one_line(visitor: Visitor, clusters: Fleet) -> None:
     expect(needing).to_have_count(1)
     for number in ill:
         clusters.say(number)
-    expect(page.get_by_text("Nothing needs you.")).to_be_visible()  # without a reload
+    expect(page.get_by_text("Nothing needs attention.")).to_be_visible()  # without a reload
 
 
 def test_a_hundred_changes_a_second_disturb_nobody(visitor: Visitor, clusters: Fleet) -> None:

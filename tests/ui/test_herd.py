@@ -29,18 +29,18 @@ def cluster(
     )
 
 
-WELL: dict[str, tuple[str, str, str]] = {
+HEALTHY: dict[str, tuple[str, str, str]] = {
     "Ready": ("True", "PrimaryUp", "x-0 takes writes"),
     "Degraded": ("False", "AsWanted", ""),
 }
 LOST = ("False", "NoPrimary", "nobody takes writes")
 ROWS = [
-    row(cluster("fine", **WELL)),
-    row(cluster("old", team="payments", version="14", **WELL)),
-    row(cluster("lost", **{**WELL, "Ready": LOST})),
-    row(cluster("a-typo", **{**WELL, "ConfigurationValid": ("False", "Invalid", "spec.volume.size: is required")})),
-    row(cluster("b-typo", **{**WELL, "ConfigurationValid": ("False", "Invalid", "spec.volume.size: is required")})),
-    row(cluster("limps", **{**WELL, "Degraded": ("True", "MembersUnhealthy", "limps-1 does not follow")})),
+    row(cluster("fine", **HEALTHY)),
+    row(cluster("old", team="payments", version="14", **HEALTHY)),
+    row(cluster("lost", **{**HEALTHY, "Ready": LOST})),
+    row(cluster("a-typo", **{**HEALTHY, "ConfigurationValid": ("False", "Invalid", "spec.volume.size: is required")})),
+    row(cluster("b-typo", **{**HEALTHY, "ConfigurationValid": ("False", "Invalid", "spec.volume.size: is required")})),
+    row(cluster("limps", **{**HEALTHY, "Degraded": ("True", "MembersUnhealthy", "limps-1 does not follow")})),
     row(cluster("new", Ready=LOST, Progressing=("True", "Creating", "the first member starts"))),
     row(cluster("unseen")),
 ]
@@ -57,7 +57,7 @@ def test_one_cause_is_one_line_and_what_pgherd_does_itself_stands_apart() -> Non
     ]
     assert told(ROWS, needing=False) == [
         "1 degraded: limps-1 does not follow",
-        "1 changing: no operator has looked at it yet",
+        "1 changing: not yet reconciled by an operator",
         "1 changing: nobody takes writes",
     ]
 
@@ -68,6 +68,7 @@ def test_one_cause_is_one_line_and_what_pgherd_does_itself_stands_apart() -> Non
         ("", ["lost", "a-typo", "b-typo", "limps", "new", "unseen", "fine", "old"]),
         ("typo", ["a-typo", "b-typo"]),
         ("version:<17", ["old"]),
+        ("team:payments status:healthy", ["old"]),
         ("team:payments status:well", ["old"]),
         ("status:not-ok version:>=17 typo", ["a-typo", "b-typo"]),
         ("version:<nonsense", []),
@@ -95,13 +96,13 @@ WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Su
         ({"DiskSpace": ("False", "Filling", "x-0 has used over 80 % of its volume")}, ("degraded", True)),
         ({"BackupProved": ("False", "NotProved", "the newest base backup is not proved")}, ("degraded", True)),
         ({"Dumped": ("False", "DumpFailed", "that of 01:00 failed")}, ("degraded", True)),
-        ({"Dumped": ("False", "NoDump", "the first logical backup is not finished")}, ("well", False)),
+        ({"Dumped": ("False", "NoDump", "the first logical backup is not finished")}, ("healthy", False)),
         ({"Ready": ("False", "NoPrimary", "PostgreSQL does not start: no such library")}, ("failed", True)),
         ({"Degraded": ("True", "MembersUnhealthy", "x-1 (PostgreSQL does not start: full)")}, ("degraded", True)),
     ],
 )
 def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], expected: tuple[str, bool]) -> None:
-    found = row(cluster("x", **{**WELL, **condition}))
+    found = row(cluster("x", **{**HEALTHY, **condition}))
     assert (found.health.word, found.needs_somebody) == expected
 
 

@@ -1,4 +1,4 @@
-"""A page that was opened before its cluster was deleted and made anew changes nothing of the new one."""
+"""A page that was opened before its cluster was deleted and recreated changes nothing of the new one."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def test_neither_a_change_nor_a_deletion_reaches_the_new_cluster(
     assert "Nothing has happened yet" in answer.text
     deletion = {"name": "default/acid-minimal-cluster", "uid": former["uid"]}
     answer = await browser.post(f"{PAGE}/delete", data=deletion)
-    assert "made anew" in answer.text
+    assert "recreated" in answer.text
     assert await server.kube.get(CLUSTER) == present
 
     change["apply"] = "{uid}/{generation}".format(**present["metadata"])

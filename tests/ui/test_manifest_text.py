@@ -60,9 +60,9 @@ def test_one_field_and_no_comment_is_touched(path: str, value: object, lines: li
 
 def test_what_cannot_be_changed_is_said() -> None:
     assert value_at("a: [", ["a"]) == ""
-    with pytest.raises(ManifestError, match="is no YAML"):
+    with pytest.raises(ManifestError, match="is not valid YAML"):
         with_value("a: [", ["a"], 1)
-    with pytest.raises(ManifestError, match="is no single value"):
+    with pytest.raises(ManifestError, match="is not a scalar"):
         with_value(TEXT, ["spec", "volume"], 1)
-    with pytest.raises(ManifestError, match="holds no fields"):
+    with pytest.raises(ManifestError, match="is not a mapping"):
         with_value(TEXT, ["spec", "numberOfInstances", "size"], 1)

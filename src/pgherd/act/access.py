@@ -59,4 +59,4 @@ async def _drop_privileges(conn: Connection, step: DropPrivileges) -> None:
             return
         ((dropped,),) = await fetch(conn, _DROPPED)
         if dropped:
-            raise DatabaseError(f"{step.describe()}: something belongs to the role by now; the next pass hands it over")
+            raise DatabaseError(f"{step.describe()}: the role now owns objects; the next pass reassigns them")

@@ -52,7 +52,7 @@ async def _authority(kube: Kube, manifest: Manifest) -> Pair:
 
 def _of_somebody(ref: Ref[SecretObject]) -> Conflict:
     return Conflict(
-        f"{ref} exists, and is no certificate that pgherd made; delete it, or name one of your own in spec.tls",
+        f"{ref} exists and is not a certificate issued by pgherd; delete it, or set your own in spec.tls",
         code=409,
         reason="ForeignObject",
     )

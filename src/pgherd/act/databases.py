@@ -52,9 +52,7 @@ class SqlRun:
         if self.lost is None:
             try:
                 if self.target.database is None:
-                    raise Unreachable(
-                        "no writable PostgreSQL is known; the steps are tried again when there is a leader"
-                    )
+                    raise Unreachable("no writable PostgreSQL is known; the steps are retried when there is a leader")
                 async with connect(replace(self.target.database, database=database), writable=True) as connection:
                     return await run_sql_steps(connection, steps, self.missing, self.starting)
             except DatabaseError as refused:

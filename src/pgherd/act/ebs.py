@@ -72,10 +72,10 @@ def _client(region: str) -> Any:
         import boto3
     except ImportError:
         raise CloudError(
-            "volumes of AWS cannot be adjusted without boto3; install pgherd[aws], or set storage_resize_mode to pvc"
+            "modifying EBS volumes requires boto3; install pgherd[aws], or set storage_resize_mode to pvc"
         ) from None
     if not (region or boto3.session.Session().region_name):
-        raise CloudError("nobody says in which region of AWS the volumes are; set the option aws_region")
+        raise CloudError("the AWS region of the volumes is unknown; set the option aws_region")
     return boto3.client("ec2", region_name=region or None)
 
 

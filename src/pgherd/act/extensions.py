@@ -85,6 +85,6 @@ async def _check(conn: Connection, step: ExtensionStep, places: list[str]) -> No
     await conn.execute("LOCK TABLE pg_proc, pg_operator IN SHARE ROW EXCLUSIVE MODE")
     if found := await fetch(conn, _OF_OTHERS, places):
         raise DatabaseError(
-            f"{step.describe()}: its script runs as a superuser and could call {found[0][0]}, which others can change; "
-            "name a schema without functions of others, or create the extension by hand"
+            f"{step.describe()}: its script runs as a superuser and could call {found[0][0]}, which a non-superuser "
+            "can change; choose a schema without such functions, or create the extension by hand"
         )

@@ -93,7 +93,7 @@ async def failover(patroni: Members, step: Failover) -> None:
     _require(step.address, step.member, (await client.status()).name)
     leader = (await client.cluster()).leader
     if leader is not None and leader.name != step.member and await _is_primary(patroni, leader):
-        raise PatroniError(f"{leader.name} leads by now; ask for a Switchover, which loses nothing")
+        raise PatroniError(f"{leader.name} is now the primary; request a Switchover, which loses no data")
     try:
         await client.failover(step.member)
     except PatroniError as refusal:
@@ -132,4 +132,4 @@ async def rebuild(patroni: Members, step: RebuildMember) -> None:
 def _require(address: str, member: str, name: str) -> None:
     """Raises Unreachable. Patroni before 3.3 does not say its name, and then nothing is known against it."""
     if name and name != member:
-        raise Unreachable(f"Patroni at {address} is {name} now, not {member}; the next pass looks again")
+        raise Unreachable(f"Patroni at {address} is {name} now, not {member}; the next pass retries")

@@ -121,7 +121,7 @@ async def create_secret(kube: Kube, step: CreateSecret) -> None:
         _refuse_foreign(current, step.manifest)
         await kube.apply(resource, without_content(step.manifest))
         raise Conflict(
-            f"{resource.of(step.manifest)} exists already; its password is taken in the next pass", code=409
+            f"{resource.of(step.manifest)} already exists; the next pass uses its password", code=409
         ) from None
 
 
@@ -151,7 +151,7 @@ async def forget_state(kube: Kube, step: ForgetState) -> None:
         if member.fullmatch(claim.metadata.name):
             raise Conflict(
                 f"PersistentVolumeClaim {step.namespace}/{claim.metadata.name} exists without the labels of cluster "
-                f"{step.cluster}; label it, or delete it if its data are not wanted",
+                f"{step.cluster}; label it, or delete it if its data is not needed",
                 code=409,
                 reason="" if claim.metadata.deleting else "ForeignObject",
             )
@@ -181,7 +181,7 @@ async def _patch_only(kube: Kube, ref: Ref[Any], patch: Manifest, uid: str) -> N
         current = await kube.get(ref)
         if current.metadata.uid == uid:
             raise
-        raise Conflict(f"{ref} is another one than was seen; the next pass looks again", code=409) from refusal
+        raise Conflict(f"{ref} was replaced; the next pass retries", code=409) from refusal
 
 
 def _refuse_others(current: View | None, manifest: Manifest) -> None:
@@ -196,8 +196,8 @@ def _refuse_foreign(current: View, manifest: Manifest) -> None:
     if claimed and claimed != manifest["metadata"].get("annotations", {}).get(CLUSTER):
         metadata = manifest["metadata"]
         raise Conflict(
-            f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} belongs to cluster {claimed}; name the "
-            f"role otherwise, or, if that cluster is gone, remove the annotation {CLUSTER}",
+            f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} belongs to cluster {claimed}; rename the "
+            f"role or, if that cluster is gone, remove the annotation {CLUSTER}",
             code=409,
             reason="ForeignObject",
         )
@@ -206,8 +206,8 @@ def _refuse_foreign(current: View, manifest: Manifest) -> None:
     if unlike or (labels and not labels.keys() & desired.keys()):
         metadata = manifest["metadata"]
         raise Conflict(
-            f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} exists and belongs to somebody else "
-            f"(labels {', '.join(unlike or sorted(labels))}); rename the cluster, or delete that object",
+            f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} exists and has another owner (labels "
+            f"{', '.join(unlike or sorted(labels))}); rename the cluster, or delete that object",
             code=409,
             reason="ForeignObject",
         )

@@ -46,7 +46,7 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
     ref = PODS.at(step.namespace, step.pod)
     pod = await kube.get(ref)
     if pod.metadata.uid != step.uid:
-        raise Conflict(f"Pod {step.namespace}/{step.pod} is another one now; the next pass looks again", code=409)
+        raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
     done = await execute(kube, ref, Command(["request-backup", step.request], CONTAINER))
     if done.exit_code:
-        raise PatroniError(f"{step.pod} makes no base backup: {done.stderr.decode('utf-8', 'replace').strip()}")
+        raise PatroniError(f"{step.pod} cannot take a base backup: {done.stderr.decode('utf-8', 'replace').strip()}")

@@ -63,5 +63,5 @@ async def _ask(http: aiohttp.ClientSession, poolers: PoolerPods, gate: tuple[str
         async with http.post(f"{url}{path}", headers={"Authorization": signature}, timeout=patience) as answer:
             return (await answer.text()).strip() if answer.status == 200 else ""
     except (aiohttp.ClientError, TimeoutError, UnicodeDecodeError) as error:
-        logger.info("%s: the pooler at %s lets nobody wait: %s", poolers.cluster, address, error)
+        logger.info("%s: cannot pause the pooler at %s: %s", poolers.cluster, address, error)
         return ""

@@ -32,14 +32,14 @@ async def set_password(kube: Kube, step: SetSuperuserPassword) -> None:
     """
     pod = await kube.get(PODS.at(step.namespace, step.pod))
     if pod.metadata.uid != step.uid:
-        raise Conflict(f"Pod {step.namespace}/{step.pod} is another one now; the next pass looks again", code=409)
+        raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
     query = sql.SQL("SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = {}").format(sql.Literal(step.role))
     stored = await _psql(kube, step, "-c", query.as_string(None))
     text = stored.stdout.decode("utf-8", "replace").strip()
     if text and Verifier(text).matches(step.role, step.password):
         raise DatabaseError(
-            f"role {step.role} has the password of its Secret and is refused all the same; look at pg_hba.conf "
-            "(spec.patroni.pg_hba) and at VALID UNTIL of the role"
+            f"role {step.role} has the password in its Secret but cannot log in; check pg_hba.conf "
+            "(spec.patroni.pg_hba) and the role's VALID UNTIL"
         )
     verifier = await make_verifier(step.role, step.password, step.method)
     await _psql(kube, step, "-f", "-", stdin=_QUIET + statements.alter_role(step.role, (), verifier).as_string(None))
@@ -59,5 +59,5 @@ async def _psql(kube: Kube, step: SetSuperuserPassword, *arguments: str, stdin: 
     if done.exit_code:
         # The first line only: the others quote the statement, which holds a verifier.
         complaint = (done.stderr.decode("utf-8", "replace").strip().splitlines() or [""])[0][:300]
-        raise DatabaseError(f"psql in Pod {step.namespace}/{step.pod} ended with {done.exit_code}: {complaint}")
+        raise DatabaseError(f"psql in Pod {step.namespace}/{step.pod} exited with {done.exit_code}: {complaint}")
     return done

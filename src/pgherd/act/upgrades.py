@@ -133,7 +133,9 @@ async def _start(kube: Kube, step: StartUpgrade) -> None:
         what = "restore in place" if step.moment else "upgrade by logical replication"
         await _report(kube, step, step.operation, "failed", f"only pgherd's own image can {what}")
     elif step.only_check:
-        message = "the image's own script cannot only check: it does so first when it upgrades, while clients work"
+        message = (
+            "the image's own script has no check-only mode; it checks when the upgrade starts, before any downtime"
+        )
         await _report(kube, step, step.operation, "done", message)
     else:
         await _report(kube, step, step.operation, "run", "the image's own script checks and upgrades")
@@ -220,10 +222,10 @@ async def _read(kube: Kube, step: ReadUpgrade) -> None:
         case "0":
             await _report(kube, step, step.operation, "done", "the image's own script has finished")
         case "gone":
-            message = "the script ended with its container; the pod's log says which version serves"
+            message = "the container stopped while the script ran; see the pod's log for the running version"
             await _report(kube, step, step.operation, "failed", message)
         case _:
-            await _report(kube, step, step.operation, "failed", line.strip() or f"the script ended with {state}")
+            await _report(kube, step, step.operation, "failed", line.strip() or f"the script exited with {state}")
 
 
 async def _report(kube: Kube, step: StartUpgrade | ReadUpgrade, operation: str, phase: str, message: str) -> None:
@@ -238,7 +240,7 @@ async def _run(kube: Kube, step: PodProgram, script: str) -> str:
     ref = PODS.at(step.namespace, step.member)
     pod = await kube.get(ref)
     if pod.metadata.uid != step.uid:
-        raise Conflict(f"{ref} is another one now; the next pass looks again", code=409)
+        raise Conflict(f"{ref} was replaced; the next pass retries", code=409)
     command = ["sh", "-c", AS_POSTGRES.format(script=shlex.quote(script))]
     done = await execute(kube, ref, Command(command, CONTAINER, timeout=TIMEOUT))
     if done.exit_code:

@@ -87,7 +87,7 @@ async def _volume(kube: Kube, name: str) -> PersistentVolume:
             reason=refusal.reason,
         ) from None
     if not volume.ebs_id:
-        raise CloudError(f"PersistentVolume {name} is no volume of AWS; set storage_resize_mode to pvc")
+        raise CloudError(f"PersistentVolume {name} is not an EBS volume; set storage_resize_mode to pvc")
     return volume
 
 

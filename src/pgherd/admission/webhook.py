@@ -91,11 +91,11 @@ class Webhook:
             # In a thread: thousands of users take seconds, and other clusters must not wait for them.
             content = await asyncio.to_thread(answer, review, policy)
         except (ValueError, KeyError, TypeError) as error:
-            logger.warning("webhook: a question could not be read: %s", type(error).__name__)
-            return Response(status=400, text="this is no AdmissionReview with a request\n")
+            logger.warning("webhook: cannot parse a request: %s", type(error).__name__)
+            return Response(status=400, text="expected an AdmissionReview with a request\n")
         except Exception:
             logger.exception("webhook: unexpected failure")
-            return Response(status=500, text="unexpected failure; the log of the operator has more\n")
+            return Response(status=500, text="unexpected failure; see the operator's log\n")
         return Response(body=json.dumps(content).encode(), content_type="application/json")
 
     async def _follow(self, certified: asyncio.Event) -> NoReturn:
@@ -117,9 +117,9 @@ class Webhook:
         except Fenced:
             pass  # another operator leads since a moment ago, and does it
         except PgherdError as error:
-            logger.warning("webhook: %s; tried again in a moment", error)
+            logger.warning("webhook: %s; will retry", error)
         except Exception:
-            logger.exception("webhook: unexpected failure; tried again in a moment")
+            logger.exception("webhook: unexpected failure; will retry")
         return self._used is not None
 
     async def _certificate(self, configuration: Mapping[str, Any]) -> Certificate:
@@ -133,7 +133,7 @@ class Webhook:
             await self._keep(made, exists=secret is not None)
             return made
         if present is None:
-            whose = "whoever keeps it has to make it" if settings.given else "the operator that leads makes it"
+            whose = "its external issuer must create it" if settings.given else "the leading operator creates it"
             raise NotFound(f"Secret {settings.namespace}/{settings.secret} has no certificate yet; {whose}")
         return present
 
@@ -144,7 +144,11 @@ class Webhook:
             await self.writing.patch(SECRETS.of(manifest), changes | {"stringData": manifest["stringData"]})
         else:
             await self.writing.create(SECRETS, manifest)
-        logger.info("webhook: a new certificate for %s, due again %s", certificate.hosts, certificate.renew_after)
+        logger.info(
+            "webhook: issued a new certificate for %s, to be renewed after %s",
+            certificate.hosts,
+            certificate.renew_after,
+        )
 
     async def _trust(self, configuration: Mapping[str, Any], authorities: str) -> None:
         """Write down what the API server has to trust, where it reads otherwise."""

@@ -176,7 +176,7 @@ class Historian:
         except Forbidden as refusal:
             self._silent_until = time.monotonic() + PATIENCE
             self._unwritten.pop(key, None)
-            logger.warning("no history is kept: %s. Cure: let the operator create and patch ConfigMaps", refusal)
+            logger.warning("no history is kept: %s. To fix: let the operator create and patch ConfigMaps", refusal)
         except PgherdError as error:
             self._unwritten[key] = error
         else:

@@ -97,7 +97,7 @@ class LiveConfiguration:
             raise AssertionError("nothing sets it")
         selection = Selection(self._ref.namespace, fields=f"metadata.name={self._ref.name}")
         informer = Informer(kube, self._store, selection, lambda change: self._on_change(change, wake), timing)
-        informer.consequence = "a change of the configuration counts from the operator's next start"
+        informer.consequence = "configuration changes take effect only when the operator restarts"
         await informer.run()
 
     async def tell(self, kube: Kube, recorder: Recorder) -> NoReturn:
@@ -124,7 +124,7 @@ class LiveConfiguration:
             return
         if view is None:
             self._seen = None
-            logger.warning("%s was deleted; the operator goes on with its last configuration", self._ref)
+            logger.warning("%s was deleted; the operator keeps its last configuration", self._ref)
             return
         version = (view.metadata.uid, content_of(view))
         if version == self._seen:
@@ -143,7 +143,7 @@ class LiveConfiguration:
 
     def _refuse(self, error: ManifestError) -> None:
         faults = "; ".join(str(fault) for fault in error.faults)
-        message = f"refused, the last valid configuration counts: {faults}"
+        message = f"rejected, the last valid configuration stays in effect: {faults}"
         self.verdict = ConfigurationVerdict(False, Reason.INVALID, message)
         logger.error("%s: %s", self._ref, message)
         self._untold.append((WARNING, "ConfigurationInvalid", message))
@@ -155,7 +155,7 @@ class LiveConfiguration:
         self.current = config
         self.since = datetime.now(UTC)
         remarks = [str(remark) for remark in notices(config, content)]
-        remarks += [f"{path}: counts from the next start of the operator; restart it" for path in later]
+        remarks += [f"{path}: takes effect at the next start of the operator; restart it" for path in later]
         self.verdict = ConfigurationVerdict(True, Reason.WARNINGS if remarks else Reason.VALID, "; ".join(remarks))
         for remark in remarks:
             if remark not in self._remarked:
@@ -163,11 +163,11 @@ class LiveConfiguration:
         self._remarked.update(remarks)
         if changed:
             message = f"options that changed: {', '.join(changed)}"
-            logger.info("%s: %s; all clusters are looked at", self._ref, message)
+            logger.info("%s: %s; reconciling all clusters", self._ref, message)
             self._untold.append((NORMAL, "ConfigurationChanged", message))
             wake()
         if later:
-            message = f"restart the operator: {', '.join(later)} count from its next start"
+            message = f"restart the operator to apply {', '.join(later)}"
             self._untold.append((WARNING, "RestartNeeded", message))
 
     def _record(self, recorder: Recorder) -> None:

@@ -15,8 +15,8 @@ from pgherd.plan.plan import Blocked
 
 HELD = Blocked(
     "deletion",
-    f"the CustomResourceDefinition {POSTGRESQLS.name} was deleted, and this resource only with it; save its manifest,"
-    " take its finalizer away, and apply both again",
+    f"this resource is being deleted only because the CustomResourceDefinition {POSTGRESQLS.name} was deleted; save "
+    "its manifest, remove its finalizer, and apply both again",
     alarm=True,
 )
 

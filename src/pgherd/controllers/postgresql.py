@@ -174,8 +174,8 @@ class Controller:
             return resource
         self.gone.pop(key, None)
         logger.error(
-            "%s: its resource went because the CustomResourceDefinition was deleted; the cluster goes on, and is looked"
-            " after again once both are applied again",
+            "%s: the resource is gone because the CustomResourceDefinition was deleted; the cluster keeps running, "
+            "unmanaged until both are applied again",
             key,
         )
         return None

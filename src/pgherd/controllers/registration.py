@@ -46,9 +46,9 @@ async def register(
             await _register(kube, definition, patience)
         except Forbidden as error:
             logger.warning(
-                "%s; its definition stays as it is. Cure: have somebody who may do so run"
-                " pgherd crd | kubectl apply --server-side -f - after each update, or give the right;"
-                " enable_crd_registration: false silences this",
+                "%s; the CRD is left unchanged. To fix: have an administrator run pgherd crd | kubectl apply "
+                "--server-side -f - after each update, or grant the permission; enable_crd_registration: false "
+                "silences this",
                 error,
             )
 
@@ -67,7 +67,7 @@ async def _register(
     overwritten = False
     differs = there.get(fingerprint.APPLIED) != fingerprint.intent(manifest)
     if _numbers(there.get(RELEASE, "")) > _numbers(__version__):
-        logger.log(level, "%s: of pgherd %s, which is newer than this one; left as it is", ref, there[RELEASE])
+        logger.log(level, "%s: belongs to pgherd %s, which is newer than this one; left unchanged", ref, there[RELEASE])
     elif current is not None and current.metadata.adoptable:
         # The former operator overwrites the spec at each of its starts, around our annotations.
         await adopt(kube, manifest)
@@ -129,7 +129,7 @@ async def follow(
                     restored = True
                     on_restored()
             except Forbidden as error:
-                logger.info("%s; definitions are not followed", error)
+                logger.info("%s; the CRDs are not monitored", error)
                 return
             except PgherdError as error:
                 logger.warning("%s", error)
@@ -149,7 +149,7 @@ async def _report(kube: Kube, definition: Mapping[str, Any], reported: set[str])
     elif ref.name not in reported:
         reported.add(ref.name)
         current = await kube.get(ref)
-        cure = "Cure: pgherd crd | kubectl apply --server-side --force-conflicts -f -"
+        cure = "To fix: pgherd crd | kubectl apply --server-side --force-conflicts -f -"
         logger.warning("%s: %s. %s", ref, _overwritten(current), cure)
 
 

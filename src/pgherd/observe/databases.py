@@ -88,7 +88,7 @@ class Databases:
         if not self._access or not replica_count(context) or context.is_standby or _follows(leader):
             return NOT_ASKED
         if leader is None or not leader.is_healthy:
-            return Unknown("no member leads" if leader is None else f"the leader {leader.name} is not up")
+            return Unknown("the cluster has no leader" if leader is None else f"the leader {leader.name} is not up")
         if not addresses:
             return Unknown("the password of the superuser is not known")
         expected = _expected(observed, context)

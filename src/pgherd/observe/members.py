@@ -57,7 +57,7 @@ async def ask_members(
             if view.scope in ("", scope):
                 return view
             # The address is another pod's by now; Patroni before 3.3 does not say whose.
-            reasons.append(f"Patroni at {pod.status.pod_ip} is of cluster {view.scope}")
+            reasons.append(f"Patroni at {pod.status.pod_ip} belongs to cluster {view.scope}")
         except (PatroniError, Unreachable) as error:
             reasons.append(str(error))
     return Unknown("; ".join(reasons))

@@ -243,4 +243,4 @@ class NamedObjectsReader:
                     logger.info("an object that the configuration names has changed: every cluster is reconciled")
                     on_change()
             except PgherdError as error:
-                logger.warning("what the configuration names could not be read: %s", error)
+                logger.warning("cannot read the objects that the configuration refers to: %s", error)

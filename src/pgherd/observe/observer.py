@@ -150,7 +150,7 @@ class Observer:
         config: OperatorConfiguration,
     ) -> Teams:
         if self.teams is None or not isinstance(manifest, Postgresql) or resource is None or resource.metadata.deleting:
-            return Teams(doubts=("nobody was asked who is in which team",))
+            return Teams(doubts=("team membership was not queried",))
         return await self.teams.read(config, manifest.spec.team_id, self.caches.postgres_teams())
 
     async def _secrets_elsewhere(

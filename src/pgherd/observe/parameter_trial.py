@@ -107,7 +107,7 @@ class ParameterTrials:
         except Fenced:
             raise
         except PgherdError as error:
-            logger.info("%s: new parameters are not tried out: %s", observed.key, error)
+            logger.info("%s: cannot test the new parameters: %s", observed.key, error)
             refused = {}
         self._answers[observed.key] = _Answer(leader.uid, wanted, refused)
         return refused

@@ -21,7 +21,7 @@ from pgherd.facts.secret import Secret
 
 AT_ANY_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name: a certificate that has expired can be read."""
-CURE = "give the authority that has signed the certificate; until then sessions are encrypted and not verified"
+FIX = "provide the CA that signed the certificate; until then sessions are encrypted and not verified"
 
 
 def identity(
@@ -41,7 +41,7 @@ def identity(
         certificate = _verified(chain.reveal(), key, _client(authority.reveal()))
     except (ssl.SSLError, ValueError) as error:
         reason = getattr(error, "verify_message", "") or getattr(error, "reason", "") or type(error).__name__
-        return Fault("spec.tls.caFile", f"does not verify the certificate of the database ({reason})", CURE)
+        return Fault("spec.tls.caFile", f"does not verify the certificate of the database ({reason})", FIX)
     name = _name(certificate)
     # A wildcard stands for one label, whatever it is.
     return ServerIdentity(name.replace("*", cluster, 1), authority.reveal()) if name else None

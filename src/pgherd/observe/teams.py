@@ -158,7 +158,7 @@ class TeamsReader:
         try:
             return tuple(msgspec.json.decode(body, type=_Answer).member or ())
         except (msgspec.DecodeError, UnicodeDecodeError):
-            raise TeamsApiError(f"{url} answers with something else than a team") from None
+            raise TeamsApiError(f"{url} did not return a team") from None
 
     async def _token(self, config: OperatorConfiguration) -> Secret:
         """Read for every question, so that a new token counts at once."""
@@ -188,7 +188,7 @@ class TeamsReader:
                 present = await self._members(configuration(), team)
                 news = news or former != (present.content, present.is_agreed)
             if news:
-                logger.info("members of teams have changed: every cluster is looked at")
+                logger.info("team membership changed: reconciling all clusters")
                 on_change()
 
 

@@ -54,7 +54,7 @@ class PatroniClient:
         try:
             ip = ipaddress.ip_address(address)
         except ValueError:
-            raise Unreachable(f"Patroni: {address!r} is no IP address; the pod has none yet") from None
+            raise Unreachable(f"Patroni: {address!r} is not an IP address; the pod has none yet") from None
         host = f"[{ip}]" if ip.version == 6 else str(ip)
         self._base = f"http://{host}:{port}"
         self._session = session

@@ -23,7 +23,7 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
     yield GaugeMetricFamily("pgherd_clusters", "Clusters that this operator manages.", len(readings))
     yield _labelled(
         "pgherd_cluster_status",
-        "The one word of the status, PostgresClusterStatus; always 1.",
+        "PostgresClusterStatus of the cluster, as a label; always 1.",
         "status",
         ((reading.key, ((reading.word, 1.0),)) for reading in readings),
     )
@@ -35,13 +35,13 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
     )
     yield _labelled(
         "pgherd_cluster_replica_lag_bytes",
-        "WAL that a replica is behind the leader.",
+        "Replica lag behind the leader, in bytes of WAL.",
         "member",
         ((reading.key, reading.lags.items()) for reading in readings),
     )
     yield _labelled(
         "pgherd_cluster_volume_used_ratio",
-        "How much of its volume a member has used, from 0 to 1; only members of pgherd's image say it.",
+        "Used fraction of a member's volume, from 0 to 1. Reported only by pgherd's image.",
         "member",
         ((reading.key, reading.volumes.items()) for reading in readings),
     )
@@ -54,7 +54,7 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
         )
     pauses = CounterMetricFamily(
         "pgherd_cluster_write_pause_seconds",
-        "Time without writes while a planned step ran, as it was measured; cause: what the step goes back to.",
+        "Measured time without writes during planned steps, by the cause of the step.",
         labels=(*CLUSTER, "cause"),
     )
     for reading in readings:
@@ -69,7 +69,7 @@ _POOLERS: tuple[tuple[str, str, Callable[[RunningPooler], int]], ...] = (
     ("pgherd_cluster_pooler_pods_ready", "Pods of a connection pooler that are ready.", lambda pooler: pooler.ready),
     (
         "pgherd_cluster_pooler_pods_wanted",
-        "Pods of a connection pooler that its Deployment asks for.",
+        "Desired number of pods of a connection pooler.",
         lambda pooler: pooler.wanted,
     ),
 )
@@ -77,20 +77,20 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
     ("pgherd_cluster_generation", "Generation of the resource.", lambda reading: reading.generation),
     (
         "pgherd_cluster_observed_generation",
-        "Generation that the status speaks of.",
+        "Generation that the status describes.",
         lambda reading: reading.observed_generation,
     ),
     ("pgherd_cluster_members", "Database pods.", lambda reading: reading.members),
     ("pgherd_cluster_members_ready", "Database pods that are ready.", lambda reading: reading.ready),
-    ("pgherd_cluster_members_wanted", "Database pods that the StatefulSet asks for.", lambda reading: reading.desired),
+    ("pgherd_cluster_members_wanted", "Desired number of database pods.", lambda reading: reading.desired),
     (
         "pgherd_cluster_restorable_since_timestamp_seconds",
-        "The oldest moment that can be restored. The condition BackedUp names the gaps since then.",
+        "Earliest restorable point in time. The condition BackedUp lists later gaps.",
         lambda reading: seconds(reading.archive.since) if reading.archive else None,
     ),
     (
         "pgherd_cluster_recoverable_until_timestamp_seconds",
-        "Every moment until then can be restored: now, unless WAL does not reach the archive.",
+        "Latest restorable point in time: now, unless WAL archiving fails.",
         lambda reading: reading.recoverable_until,
     ),
     (
@@ -100,27 +100,27 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
     ),
     (
         "pgherd_cluster_backup_proved_timestamp_seconds",
-        "When the newest base backup was last known to be proved: restored and found whole.",
+        "Time of the last successful test restore of the newest base backup.",
         lambda reading: seconds(reading.proved),
     ),
     (
         "pgherd_cluster_timeline",
-        "Timeline of the leader; each change of the leader begins one.",
+        "Timeline of the leader. Each promotion starts a new one.",
         lambda reading: reading.timeline,
     ),
     (
         "pgherd_cluster_wal_position_bytes",
-        "How far the leader's WAL reaches; its growth is what the cluster writes.",
+        "WAL position of the leader. Its rate is the cluster's write rate.",
         lambda reading: reading.position,
     ),
     (
         "pgherd_cluster_transaction_id_age",
-        "Transactions since the oldest one that a row still names; at two billion no writes are taken.",
+        "Age of the oldest unfrozen transaction ID. PostgreSQL refuses writes at two billion.",
         lambda reading: reading.found.transaction_id_age,
     ),
     (
         "pgherd_cluster_certificate_expiry_timestamp_seconds",
-        "When the certificate expires that the manifest names.",
+        "Expiry time of the certificate named in the manifest.",
         lambda reading: reading.found.certificate_ends,
     ),
     (
@@ -130,7 +130,7 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
     ),
     (
         "pgherd_cluster_steps_blocked",
-        "What is wanted and held back; the condition Progressing says why.",
+        "Number of blocked changes. The condition Progressing gives the reason.",
         lambda reading: reading.standing.blocked if reading.standing else None,
     ),
     (

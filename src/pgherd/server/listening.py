@@ -118,9 +118,9 @@ async def _socket(binding: Binding, retry: float, what: str) -> socket.socket:
         except OSError as error:
             logger.log(
                 level,
-                "%s: nobody can listen on %s: %s; the operator works without them and tries again "
-                "every %.0f s. Cure: end what listens there (ss -ltnp shows it), or choose another place: option "
-                "logging_rest_api.api_port, or --listen",
+                "%s: cannot listen on %s: %s; the operator continues and retries every %.0f s. To fix: stop the "
+                "process that uses the port (see ss -ltnp), or choose another port with logging_rest_api.api_port or "
+                "--listen",
                 what,
                 binding,
                 error.strerror or error,

@@ -31,12 +31,12 @@ def own_families(configuration: LiveConfiguration, *, leads: bool) -> Iterator[M
     yield GaugeMetricFamily("pgherd_leader", "1 while this process holds the Lease and works.", int(leads))
     yield GaugeMetricFamily(
         "pgherd_configuration_refused",
-        "1 while the configuration as it stands is refused; the last good one counts.",
+        "1 while the stored configuration is invalid and the last valid one is in effect.",
         int(configuration.refused),
     )
     yield GaugeMetricFamily(
         "pgherd_configuration_loaded_timestamp_seconds",
-        "When the configuration that counts was taken over.",
+        "Time when the effective configuration was loaded.",
         configuration.since.timestamp(),
     )
 
@@ -45,12 +45,10 @@ def loop_families(controller: Controller, requests: Counter[tuple[str, int]]) ->
     """The work: what waits, what was done, what was asked of the API server."""
     queue, counters = controller.queue, controller.counters
     yield GaugeMetricFamily("pgherd_queue_depth", "Clusters that wait for a worker.", len(queue))
-    yield GaugeMetricFamily("pgherd_queue_busy", "Clusters that are worked on.", queue.busy)
-    yield GaugeMetricFamily("pgherd_queue_scheduled", "Clusters that wait for a time.", queue.later)
-    yield GaugeMetricFamily(
-        "pgherd_queue_oldest_waiting_seconds", "How long the oldest of those that wait has waited.", queue.oldest
-    )
-    passes = CounterMetricFamily("pgherd_passes", "Looks at one cluster, with what was done.", labels=["outcome"])
+    yield GaugeMetricFamily("pgherd_queue_busy", "Clusters being reconciled.", queue.busy)
+    yield GaugeMetricFamily("pgherd_queue_scheduled", "Clusters scheduled for a later pass.", queue.later)
+    yield GaugeMetricFamily("pgherd_queue_oldest_waiting_seconds", "Longest current wait in the queue.", queue.oldest)
+    passes = CounterMetricFamily("pgherd_passes", "Reconciliation passes, by outcome.", labels=["outcome"])
     for result in PassResult:
         passes.add_metric([result], counters.passes[result])
     yield passes
@@ -77,7 +75,7 @@ def cache_families(caches: Caches, health: Health) -> Iterator[Metric]:
     yield objects
     silent = GaugeMetricFamily(
         "pgherd_cache_silent_seconds",
-        "Since the last sign of life about this kind; a bookmark comes each minute.",
+        "Time since the last event or bookmark for this kind. Bookmarks arrive every minute.",
         labels=["kind"],
     )
     for kind, seconds in health.silence().items():
@@ -91,7 +89,7 @@ def durations(counters: PassCounters) -> Metric:
     bounds = [*map(str, BOUNDS), "+Inf"]
     return HistogramMetricFamily(
         "pgherd_pass_duration_seconds",
-        "How long a pass takes, answers of members and servers included.",
+        "Duration of a pass, including waits for members and servers.",
         buckets=list(zip(bounds, counts, strict=True)),
         sum_value=counters.seconds,
     )

@@ -59,4 +59,6 @@ class Served:
         try:
             self.election.address = reachable(binding, urlsplit(self.kube.server).hostname or "localhost")
         except OSError as error:
-            logger.warning("other operators cannot pass on questions to this one: it has no address: %s", error)
+            logger.warning(
+                "standby operators cannot forward requests to this one, because its address is unknown: %s", error
+            )

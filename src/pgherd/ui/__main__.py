@@ -1,7 +1,6 @@
-"""``pgherd console``: which console is wanted, and where it listens.
+"""Entry point of ``pgherd console``.
 
-The web server is loaded only when it is needed: the console that ``pgherd up`` starts costs next to nothing until
-somebody opens it.
+The web server is imported lazily, so the console that ``pgherd up`` starts costs almost nothing until it is opened.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from pgherd.ui.listening import listen
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Serve until it is interrupted; the exit code."""
+    """Serve until interrupted and return the exit code."""
     parser = argparse.ArgumentParser(prog="pgherd console")
     parser.add_argument("--kubeconfig")
     parser.add_argument("--context")
@@ -28,8 +27,8 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--port", type=int, default=8081)
     parser.add_argument("--browser", action=argparse.BooleanOptionalAction, default=True)
     parser.add_argument("--read-only", action="store_true")
-    parser.add_argument("--link-file", type=Path, help="say the link there, and wait for who opens it")
-    parser.add_argument("--shared", action="store_true", help="for several people, as the environment says")
+    parser.add_argument("--link-file", type=Path, help="write the link to this file, and start on first use")
+    parser.add_argument("--shared", action="store_true", help="serve several users; settings come from the environment")
     options = parser.parse_args(arguments)
     try:
         if options.shared:
@@ -62,7 +61,7 @@ def _serve(options: argparse.Namespace, listener: socket.socket) -> None:
 
 
 class _Told:
-    """Links for who sits before the terminal. The first one is opened."""
+    """Prints sign-in links to the terminal and opens the first one in a browser."""
 
     def __init__(self, address: str, *, browser: bool) -> None:
         self._address = address

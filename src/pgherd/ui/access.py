@@ -1,10 +1,10 @@
-"""What every request passes before a page sees it, and how somebody's own browser gets in.
+"""Request checks for every page, and authentication for a local console.
 
-The console acts with a person's rights, so a page of a stranger, open in the same browser, must not be able to make it
-do anything. Three things stop it: a cookie that is not sent with what other sites submit, the ``Origin`` of each
-request that changes something, and the ``Host``, which a stranger's name that resolves to this machine has not.
+The console acts with the user's permissions, so other sites open in the same browser must not be able to use it. Three
+checks prevent that: a SameSite cookie, the ``Origin`` of each request that changes something, and the ``Host`` (against
+DNS rebinding).
 
-Who the person is says a :class:`Door`: :class:`OwnBrowser` here, or the sign-in of :mod:`pgherd.ui.sign_in`.
+An :class:`Door` identifies the user: :class:`OwnBrowser` here, or :mod:`pgherd.ui.sign_in`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ logger = logging.getLogger(__name__)
 COOKIE = "pgherd-console"
 YOU = Person("you")
 OPEN = ("/health", "/static/")
-"""Paths that tell nothing about anybody."""
+"""Paths that need no authentication."""
 READING = ("GET", "HEAD")
 POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; "
@@ -42,23 +42,23 @@ def _always() -> bool:
 
 @dataclass(frozen=True)
 class Admission:
-    """Who was let in. Nothing more is sent to open pages once ``lasts`` says no."""
+    """An authenticated user. Open pages stop receiving updates once ``lasts`` returns False."""
 
     person: Person
     lasts: Callable[[], bool] = _always
 
 
 class Door(Protocol):
-    """Knows people by their requests."""
+    """Identifies the user behind a request."""
 
     async def admit(self, request: Request) -> Admission | Response:
-        """Who asks, or what is answered instead of a page."""
+        """Return the authenticated user, or the response to send instead of the page."""
 
 
 class Access:
-    """Middleware. ``origins``: the hosts that the console answers to, each with the origin of its own pages there.
+    """Middleware that checks and authenticates requests.
 
-    A host has its port in it, as browsers send it.
+    ``origins`` maps each accepted ``Host`` header, including its port, to the console's origin there.
     """
 
     def __init__(self, app: ASGIApp, origins: Mapping[str, str], door: Door) -> None:
@@ -94,32 +94,35 @@ class Access:
         await answer(scope, receive, guarded)
 
     def _refusal(self, request: Request) -> Response | None:
-        """Of what another site makes a browser ask."""
+        """Return an error response for an unknown host or a cross-site request."""
         origin = self._origins.get(request.headers.get("host", ""))
         if origin is None:
             known = ", ".join(sorted(set(self._origins.values())))
-            return PlainTextResponse(f"This console is not known by that name. It is {known}\n", 421)
+            return PlainTextResponse(f"Unknown host name. This console is at {known}\n", 421)
         if request.method not in READING and not token_of(request) and request.headers.get("origin") != origin:
-            return PlainTextResponse("This was asked for by another site.\n", 403)
+            return PlainTextResponse("Cross-site request refused.\n", 403)
         return None
 
 
 def token_of(request: Request) -> str:
-    """Of a program that says itself who it is. A browser that another site uses cannot send this header, and one that
-    has a cookie of ours is no program."""
+    """Return the bearer token of an API client, or an empty string.
+
+    A cross-site request cannot carry this header. A request with a cookie comes from a browser, so its token is
+    ignored.
+    """
     scheme, _, token = request.headers.get("authorization", "").partition(" ")
     return token.strip() if scheme.lower() == "bearer" and "cookie" not in request.headers else ""
 
 
 def _record(request: Request, status: int) -> None:
-    """Who wanted to change something, and what came of it. As texts with quotes: names and paths are anybody's."""
+    """Log a modifying request. The name and path are quoted because they are untrusted."""
     admission = request.scope.get("state", {}).get("admission")
     if admission is not None and request.method not in READING:
         logger.info("%r: %s %r: %d", admission.person.name, request.method, request.scope["path"], status)
 
 
 class OwnBrowser:
-    """The browser that somebody opened his own console with, and nobody else's. ``session`` is its secret."""
+    """Admits only browsers that opened a one-time link. ``session`` is the secret in their cookie."""
 
     def __init__(self, links: Links, session: str, person: Person = YOU) -> None:
         self._links = links
@@ -127,16 +130,16 @@ class OwnBrowser:
         self._session = session
 
     async def admit(self, request: Request) -> Admission | Response:
-        """By the cookie that a link gave."""
+        """Authenticate by the cookie that the link set."""
         if request.scope["path"] == ENTER:
             return self._enter(request.query_params.get("key", ""))
         if compare_digest(request.cookies.get(COOKIE, "").encode(), self._session.encode()):
             return self._admission
-        return PlainTextResponse("Open the console by the link that `pgherd console` prints.\n", 401)
+        return PlainTextResponse("Open the console with the link that `pgherd console` prints.\n", 401)
 
     def _enter(self, key: str) -> Response:
         if not self._links.opens(key):
-            return PlainTextResponse("This link was used already. `pgherd console` prints another one.\n", 401)
+            return PlainTextResponse("This link has already been used. `pgherd console` prints a new one.\n", 401)
         answer = RedirectResponse("/", 303)
         answer.set_cookie(COOKIE, self._session, httponly=True, samesite="strict")
         return answer

@@ -1,7 +1,7 @@
-"""Who may do what in which database, as the manifest and the configuration ask for it. Pure.
+"""Each role's access to each database, derived from the manifest and the configuration. Pure.
 
-PostgreSQL decides by membership: whoever is in the owner's role may change tables, in a writer's change rows, in a
-reader's read them. What a person granted by hand on single tables is not here; the page says how to ask for that.
+Access follows membership: members of the owner role may alter tables, writers may change rows, and readers may read
+them. Manual grants are not included.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Access:
 
 
 def access(ctx: Context) -> Access:
-    """Everything of one cluster."""
+    """Build the access table of a cluster."""
     wanted = desired_roles(ctx)
     secrets = {secret.role: f"{secret.namespace}/{secret.name}" for secret in role_secrets(ctx)}
     roles = sorted(wanted.roles.values(), key=lambda role: ("LOGIN" not in role.flags, role.name))
@@ -123,7 +123,7 @@ def _database(database: DesiredDatabase, logins: Mapping[str, frozenset[str]], g
 
 
 def _below(database: str, part: str, logins: Mapping[str, frozenset[str]], more: Iterable[str]) -> tuple[str, ...]:
-    """Logins in a role of that part of the database, or of one of its schemas, who may not do more anyway."""
+    """Return the logins in the reader or writer role of the database or its schemas, except those in ``more``."""
     return tuple(
         login
         for login, groups in logins.items()

@@ -1,7 +1,6 @@
-"""The console as an ASGI application: which address is answered by which page.
+"""The console's ASGI application and its routes.
 
-Every page works without JavaScript. Who may use it is decided before (:mod:`.access`), which leaves who was let in in
-the state of the request.
+Every page works without JavaScript. :mod:`.access` authenticates first and stores the user in the request state.
 """
 
 from __future__ import annotations
@@ -84,9 +83,9 @@ PAGES: tuple[tuple[str, Asked, str], ...] = (
 
 
 def application(kube: Kube, namespaces: tuple[str, ...] = (), operator: Session | None = None) -> Starlette:
-    """The console for one API server, which it follows with the rights of ``kube``, in all namespaces or in these.
+    """Build the console. It watches ``namespaces`` (empty for all) with the permissions of ``kube``.
 
-    ``operator`` reads the operator's configuration; None: everybody does it himself.
+    ``operator`` reads the operator's configuration. If it is None, each user's own permissions are used.
     """
     console = Console(kube, Changes(kube, namespaces), operator)
 

@@ -1,4 +1,4 @@
-"""What was read last of archives, by person and cluster: nobody sees what another one was allowed to read."""
+"""Cache of archive listings. It is per user, so that it never bypasses permissions."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.session import Session
 
 FRESH = 60.0
-"""Seconds for which an answer is shown again: a program in a pod reads the archive for it."""
+"""Seconds to cache a listing. Each one runs a program in a pod."""
 
 
 class Archives:
-    """The last answers."""
+    """Recent listings by user and cluster."""
 
     def __init__(self) -> None:
         self._answers: dict[tuple[Hashable, str, str], tuple[float, ArchiveContent]] = {}

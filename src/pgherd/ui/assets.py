@@ -1,7 +1,6 @@
-"""Scripts, styles and fonts of all pages.
+"""Static files: scripts, styles and fonts.
 
-Their address has their content in it, so a browser asks for each of them once and keeps it until another version of
-pgherd brings others. Without that every page would load all of them again before it shows anything.
+Their URL contains a digest of their content, so browsers can cache them until another version of pgherd changes them.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ STATIC = Path(__file__).parent / "static"
 
 
 def _digest(folder: Path) -> str:
-    """Of every file in it, with its name."""
+    """Hash the names and contents of all files in a directory."""
     digest = hashlib.sha256()
     for path in sorted(path for path in folder.rglob("*") if path.is_file()):
         content = path.read_bytes()
@@ -29,7 +28,7 @@ ADDRESS = f"/static/{_digest(STATIC)}"
 
 
 class Assets(StaticFiles):
-    """Served below :data:`ADDRESS`. Browsers keep them for a year, and do not ask whether they are still the same."""
+    """Files below :data:`ADDRESS`, cached by browsers for a year without revalidation."""
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """A file; HTTPException where there is none."""

@@ -1,4 +1,4 @@
-"""A manifest that somebody edited, before it is sent: its faults by line, or what it will bring."""
+"""Validates an edited manifest and lists its changes before it is applied."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MEANT = re.compile(r"did you mean ([\w.-]+)\?")
 
 @dataclass(frozen=True)
 class Remark:
-    """``line`` counts from 1. ``stops``: the manifest cannot be used like that."""
+    """A finding. ``line`` starts at 1. ``stops`` is True for an error, False for a warning."""
 
     line: int
     text: str
@@ -32,14 +32,14 @@ class Remark:
 
     @property
     def instead(self) -> str:
-        """The word that was probably meant; empty when nobody can tell."""
+        """The suggested spelling, or an empty string."""
         match = _MEANT.search(self.text)
         return match[1] if match else ""
 
 
 @dataclass(frozen=True)
 class Draft:
-    """``manifest`` is None when the text is none. ``begun``: the text as it was when somebody began to edit."""
+    """An edited manifest. ``manifest`` is None if ``text`` is unparsable. ``begun`` is the text before editing."""
 
     text: str
     manifest: Mapping[str, Any] | None = field(default=None, repr=False)
@@ -86,13 +86,13 @@ def read(text: str, namespace: str, name: str) -> Draft:
 
 
 def changes(before: Object | None, manifest: Mapping[str, Any]) -> tuple[Difference, ...]:
-    """Field by field, of what people write."""
+    """Compare the two specs field by field."""
     former = {"spec": before["spec"]} if before else {}
     return compare("postgresql", former, {"spec": manifest.get("spec") or {}})
 
 
 def compared(draft: Draft, present: Object) -> Draft:
-    """With what only the cluster as it is tells: a volume does not get smaller. The rest of a change is done."""
+    """Add a warning if the draft would shrink the current volume. The other changes still apply."""
     size, wanted = (_volume_size(manifest) for manifest in (present, draft.manifest or {}))
     if size is None or wanted is None or wanted >= size:
         return draft

@@ -1,7 +1,7 @@
-"""What the console follows: the resources and their pods, and who waits for a change of which cluster.
+"""Watches clusters and pods, and notifies open pages of changes.
 
-A page that is open renders itself anew after each change that concerns it, at most once in :data:`PAUSE` seconds, and
-once in :data:`ANYWAY` seconds without one, because a replica's lag causes no event.
+A page is rendered again after each relevant change, at most once per :data:`PAUSE` seconds. It is also rendered every
+:data:`ANYWAY` seconds, because replica lag causes no event.
 """
 
 from __future__ import annotations
@@ -20,13 +20,15 @@ from pgherd.ui.herd import Row, row
 
 PAUSE = 1.0
 EACH = 0.1
-"""Seconds of that pause for each open page: so all of them together leave most of a core to those who click."""
+"""Seconds of pause per open page, so that updates leave most of a core for interactive requests."""
 ANYWAY = 15.0
 
 
 class Changes:
-    """``namespaces`` are those that are followed, empty for all: by default all, or that of the context where no more
-    may be listed."""
+    """The watch over ``namespaces``.
+
+    If none are given, it covers all namespaces, or the context's namespace if listing all is forbidden.
+    """
 
     def __init__(self, kube: Kube, namespaces: tuple[str, ...] = ()) -> None:
         self.caches = Caches(resources=(POSTGRESQLS, PODS))
@@ -36,7 +38,7 @@ class Changes:
         self._rows: dict[Key, tuple[str, Row]] = {}
 
     async def follow(self) -> None:
-        """Until it is cancelled."""
+        """Watch until cancelled."""
         if not self.namespaces:
             try:
                 await self._kube.list(POSTGRESQLS, Selection())
@@ -55,7 +57,7 @@ class Changes:
         return [entry for _, entry in present.values()]
 
     async def of(self, key: Key | None) -> AsyncIterator[None]:
-        """A signal after each change of a cluster, or of any; for ever."""
+        """Yield after each change of the cluster, or of any cluster if ``key`` is None."""
         event = asyncio.Event()
         waiting = (key, event)
         self._waiting.add(waiting)

@@ -1,4 +1,4 @@
-"""Times as the person reads them: in the zone of the browser, which it tells by a cookie; before that in UTC."""
+"""Formats times in the browser's time zone, which a cookie provides. The default is UTC."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ class Clock:
         return self.now.tzinfo or UTC
 
     def local(self, moment: datetime) -> datetime:
-        """The same moment as the person's clock showed it."""
+        """Convert to the user's time zone."""
         return moment.astimezone(self.zone)
 
     def minute(self, moment: datetime) -> str:
-        """``17 Dec 14:05``, and the year where it is another one."""
+        """Format as ``17 Dec 14:05``, with the year unless it is the current one."""
         local = self.local(moment)
         return f"{local:%d %b %H:%M}" if local.year == self.now.year else f"{local:%d %b %Y %H:%M}"
 
@@ -38,25 +38,25 @@ class Clock:
         return f"{self.local(moment):%H:%M:%S}"
 
     def written(self, moment: datetime) -> str:
-        """As one may type it again: ``2026-12-17 14:05:09``, with the offset where the hour comes twice."""
+        """Format for input, as ``2026-12-17 14:05:09``, with the offset if the time is ambiguous."""
         local = self.local(moment)
         return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.comes_twice(moment) else ''}"
 
     def told(self, sentence: str) -> str:
-        """A sentence of the operator, which writes times in UTC for everybody."""
+        """Convert the UTC timestamps in an operator message to the user's time zone."""
         return _TIME.sub(lambda hit: self.minute(datetime.fromisoformat(hit[0])), sentence)
 
     def utc(self, moment: datetime) -> str:
-        """For who compares with a log."""
+        """Format in UTC, for comparison with logs."""
         return f"{moment.astimezone(UTC):%d %b %H:%M:%S} UTC"
 
     def comes_twice(self, moment: datetime) -> bool:
-        """Clocks are set back over this hour, so that its times are written the same for two moments."""
+        """True if the local time is ambiguous because the clocks go back."""
         local = self.local(moment)
         return local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset()
 
     def read(self, text: str) -> datetime:
-        """Of today when there is no date. Raises PgherdError when it is no time."""
+        """Parse a time. The date defaults to today. Raises PgherdError for invalid input."""
         return read_time(text.strip(), self.now)
 
     def ago(self, moment: datetime) -> str:
@@ -74,7 +74,7 @@ def span(length: timedelta) -> str:
 
 
 def clock_of(zone: str) -> Clock:
-    """Of a zone's name as browsers have it (``Europe/Berlin``); UTC for a name that nobody knows."""
+    """Return the clock for a zone such as ``Europe/Berlin``, or for UTC if the zone is unknown."""
     try:
         return Clock(datetime.now(ZoneInfo(zone)), zone) if zone else Clock(datetime.now(UTC), "UTC")
     except (ZoneInfoNotFoundError, ValueError, OSError):

@@ -1,4 +1,4 @@
-"""Every field of a manifest with its value, who decides it, and what a change would cost. Pure."""
+"""Every manifest field with its value, its source and the impact of a change. Pure."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MANIFEST = "manifest"
 
 @dataclass(frozen=True)
 class Setting:
-    """``path`` is that of the manifest or the name of a parameter; ``decided``: somebody wrote it down."""
+    """A manifest field, option or parameter. ``decided`` is True if it was set explicitly."""
 
     path: str
     value: str
@@ -37,7 +37,7 @@ class Setting:
 
 
 def of_manifest(spec: Mapping[str, Any], defaults: Mapping[str, tuple[str, str]]) -> Iterator[Setting]:
-    """All fields, also those that nobody wrote. ``defaults``: option → value and origin of the operator's options."""
+    """Yield all fields, set or not. ``defaults`` maps operator options to their value and origin."""
     yield from _below("spec", spec, defaults)
 
 
@@ -66,21 +66,21 @@ def _setting(path: str, value: Any, explanation: Explanation) -> Setting:
 
 
 def of_options(defaults: Mapping[str, tuple[str, str]], decided: Container[str]) -> Iterator[Setting]:
-    """The operator's own options; ``decided`` are those that somebody wrote."""
+    """Yield the operator's options. ``decided`` lists those set explicitly."""
     for path, (value, origin) in defaults.items():
         if not all_options()[path].defaults.crd:
-            continue  # without effect, and known to no page
+            continue  # has no effect and is undocumented
         explanation = explain(f"operatorconfiguration.configuration.{path}")
         yield Setting(path, value, origin, short(explanation.cost), path in decided, explanation.description)
 
 
 def short(cost: Cost) -> str:
-    """What clients notice, in a few words."""
+    """Describe the client impact in a few words."""
     return {
         Cost.NOTHING: "no restart",
         Cost.RELOAD: "reload",
         Cost.POOLER: "poolers restart",
-        Cost.PARAMETER: "as the parameter",
+        Cost.PARAMETER: "depends on the parameter",
         Cost.RELOAD_OR_RESTART: "reload or restart",
         Cost.ROLLING_UPDATE: "members restart, a switchover",
         Cost.REFUSED: "refused",
@@ -101,7 +101,7 @@ def _without_secrets(value: Any) -> Any:
 
 
 def of_parameters(written: Mapping[str, Any], dynamic: Mapping[str, Any]) -> Iterator[Setting]:
-    """PostgreSQL's parameters: those of the manifest, and what Patroni tells the servers besides."""
+    """Yield the PostgreSQL parameters from the manifest and from Patroni's dynamic configuration."""
     for name in sorted({*written, *dynamic}):
         origin = MANIFEST if name in written else "image" if name in IMAGE_PARAMETERS else "Patroni"
         value = str(written.get(name, dynamic.get(name, "")))
@@ -111,5 +111,5 @@ def of_parameters(written: Mapping[str, Any], dynamic: Mapping[str, Any]) -> Ite
 
 
 def parameter_cost(name: str) -> str:
-    """What a change of a parameter of PostgreSQL takes."""
+    """Describe the impact of changing a PostgreSQL parameter."""
     return "servers restart" if name in RESTART_PARAMETERS else "reload"

@@ -9,7 +9,7 @@ from pgherd.facts.key import Key
 
 
 def settings(cluster: Key, role: str, database: str, service: str = "") -> Mapping[str, str]:
-    """Form → text, the strings for pods. ``service``: the way in, by default that of the primary."""
+    """Return connection strings by label, without passwords. ``service`` defaults to the primary's."""
     service = service or cluster.name
     host = f"{service}.{cluster.namespace}.svc"
     forward = f"kubectl port-forward -n {cluster.namespace} service/{service} 5432"

@@ -25,7 +25,7 @@ from pgherd.errors import NotFound
 from pgherd.ui.documentation_search import Hit, Index, sections
 
 HERE, FILES = "/docs/", "/static/docs/"
-"""Where pages are, and what they show besides."""
+"""URL prefixes of pages and of the files that they link to."""
 START = "index"
 PARSER = MarkdownIt("commonmark", {"html": False}).enable("table")
 MOVED = {
@@ -67,14 +67,14 @@ class Group:
 
 @dataclass(frozen=True)
 class Document:
-    """``body`` is HTML of our own text, in which HTML is not allowed."""
+    """A rendered page. ``body`` is safe because raw HTML is disabled in the Markdown parser."""
 
     title: str
     body: Markup
 
 
 class Documentation:
-    """``root`` has the folder ``docs`` and the navigation."""
+    """The manual. ``root`` contains ``docs`` and the navigation file."""
 
     def __init__(self, root: Path) -> None:
         self.folder = root / "docs"
@@ -118,7 +118,7 @@ class Documentation:
         return {str(file.relative_to(self.folder).with_suffix("")): file.read_text() for file in files}
 
     def _place_links(self, tokens: Sequence[Token], folder: str) -> None:
-        """To where the console has the page or file. What lies outside of the documentation is no link here."""
+        """Rewrite relative links to console URLs, and disable those that leave the documentation."""
         for token in _all(tokens):
             name = {"link_open": "href", "image": "src"}.get(token.type, "")
             target = str(token.attrs.get(name, ""))
@@ -135,7 +135,7 @@ class Documentation:
 
 
 def documentation() -> Documentation:
-    """As installed with the package, or as it stands in the clone."""
+    """Locate the manual in the installed package or the source checkout."""
     package = Path(pgherd.__file__).parent
     return Documentation(package if (package / "docs").is_dir() else package.parents[1])
 
@@ -158,7 +158,7 @@ def _parsed(text: str) -> list[Token]:
 
 
 def _mark_headings(tokens: Sequence[Token]) -> None:
-    """Names for links, as the site and GitHub make them."""
+    """Give headings the same anchors as the site and GitHub do."""
     for opening, content in itertools.pairwise(tokens):
         if opening.type == "heading_open":
             words = re.sub(r"[^\w\s-]", "", "".join(part.content for part in content.children or ())).strip().lower()

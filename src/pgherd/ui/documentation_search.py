@@ -25,7 +25,7 @@ QUERY = """
 END = Token("end", "", 0)
 SEARCHED = "{title heading text}"
 BEGINNING = 3
-"""Letters from which a word finds longer ones."""
+"""Minimum length of a term for prefix matching."""
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ def sections(path: str, tokens: Sequence[Token]) -> Iterator[Section]:
 
 
 def _plain(token: Token) -> str:
-    """Without markup: of a link its text, of a picture its description."""
+    """Return the text without markup. Images are replaced by their description."""
     if not token.children:
         return token.content
     return "".join(" " if part.type in ("softbreak", "hardbreak") else part.content for part in token.children)

@@ -1,4 +1,4 @@
-"""What a page shows of a forecast, whatever it was made for."""
+"""The view model of a forecast."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ def foretold(key: Key, ahead: LookAhead) -> dict[str, Any]:
 
 
 def promise(forecast: Forecast) -> str:
-    """The answer to what clients will notice, as a sentence."""
+    """Summarise the client impact in two sentences at most."""
     pauses = sum(item.step.impact.pauses_writes for item in forecast.steps)
     lost = [item.step for item in forecast.steps if item.step.impact is Impact.DESTROY]
     writes = f"Writes pause {_times(pauses)}, for about {in_words(forecast.write_pause)}."
     if not forecast.steps:
-        return "Nothing has to be done." if not forecast.blocked else "Nothing can be done now."
-    first = writes if pauses else "Nobody's writes will pause."
-    return f"{first} {'Data are removed.' if lost else 'Nothing is deleted.'}"
+        return "Nothing to do." if not forecast.blocked else "Nothing can be done now."
+    first = writes if pauses else "Writes will not pause."
+    return f"{first} {'Data is deleted.' if lost else 'Nothing is deleted.'}"
 
 
 def _times(count: int) -> str:

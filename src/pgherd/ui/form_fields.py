@@ -1,7 +1,6 @@
-"""The form beside a manifest: another view of the same text. Pure.
+"""The form beside the manifest editor. Pure.
 
-A field that somebody changed is written into the text; what he typed there shows up in the fields. So there is one
-document, and nothing in the form that the text does not say.
+The manifest text is the only state: changed fields are written into it, and the fields are read back from it.
 """
 
 from __future__ import annotations
@@ -15,11 +14,11 @@ from pgherd.ui.configuration_table import parameter_cost, short
 from pgherd.ui.manifest_text import value_at, with_value
 
 FIELD, BEFORE = "field:", "before:"
-"""Prefixes of the names in the form: a value, and what it was when the form was made."""
+"""Name prefixes of a field's current value and of its value when the form was rendered."""
 
 PARAMETERS = "spec.postgresql.parameters."
 NAMING = {"metadata.name": "Name", "metadata.namespace": "Namespace"}
-"""What only a new cluster can be given."""
+"""Fields that can be set only on creation."""
 GROUPS: Mapping[str, Mapping[str, str]] = {
     "Size": {
         "spec.numberOfInstances": "Members",
@@ -40,8 +39,7 @@ GROUPS: Mapping[str, Mapping[str, str]] = {
 
 @dataclass(frozen=True)
 class FormField:
-    """``kind``: integer, boolean or string. ``choices`` where only some values are possible. ``default``: what counts
-    while it is empty, where the operator's configuration decides that."""
+    """One input. ``kind`` is integer, boolean or string. ``default`` comes from the operator's configuration."""
 
     path: str
     label: str
@@ -56,8 +54,11 @@ class FormField:
 def groups_of(
     text: str, defaults: Mapping[str, tuple[str, str]] | None = None, *, new: bool = False
 ) -> Mapping[str, list[FormField]]:
-    """Group → its fields with the values that the text has. ``defaults``: option → value and origin of the operator's
-    options. ``new``: of a cluster that still needs a name. A value costs nothing there: no client is connected yet."""
+    """Return the fields by group, with their values from ``text``.
+
+    ``defaults`` maps operator options to their value and origin. A ``new`` cluster also gets name fields, and shows no
+    impact because it has no clients yet.
+    """
     naming = [
         FormField(path, label, value_at(text, path.split(".")), "string", (), "cannot be changed later", "", "")
         for path, label in NAMING.items()
@@ -101,7 +102,7 @@ def submitted(form: Mapping[str, object]) -> str:
 
 
 def _typed(path: str, value: str) -> object:
-    """As the field's type wants it; what does not fit stays text, and the check names it."""
+    """Convert to the field's type. An invalid value stays a string, so that validation reports it."""
     kind = "string" if path in NAMING else explain(f"postgresql.{path}").type
     if not value:
         return None

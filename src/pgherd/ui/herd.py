@@ -1,6 +1,6 @@
-"""All clusters as a person looks at them: what needs somebody, what pgherd does itself, and everything else.
+"""The fleet overview: health, problems that need attention, work in progress, and search.
 
-Pure: a row is made from the resource alone, so that a thousand of them cost a few milliseconds.
+Pure. A row is built from the resource alone, so a thousand rows take a few milliseconds.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from pgherd.facts.view import fields
 
 
 class Health(IntEnum):
-    """The worst first."""
+    """Health of a cluster, ordered from worst to best."""
 
     FAILED = 0
     DEGRADED = 1
     CHANGING = 2
-    WELL = 3
+    HEALTHY = 3
     HIBERNATED = 4
     """It has no members because its manifest asks for none."""
 
@@ -37,24 +37,24 @@ class Health(IntEnum):
 
     @property
     def is_as_wanted(self) -> bool:
-        return self in (Health.WELL, Health.HIBERNATED)
+        return self in (Health.HEALTHY, Health.HIBERNATED)
 
 
-WELL = Health.WELL
+HEALTHY = Health.HEALTHY
 NOT_SAVED, UNKNOWN, SAFE = 0, 1, 2
-CURE = "Cure: "
-"""What follows is for a person; a message about something that ends by itself has none."""
+FIX_MARKERS = ("To fix: ", "Cure: ")
+"""Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
 _FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
-"""What is tried again without end, and fails each time for the same reason."""
+"""Failures that are retried forever and do not go away by themselves."""
 _NEEDS_SOMEBODY = NEEDS_ACTION | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
 
 
 @dataclass(frozen=True)
 class Recovery:
-    """Whether the cluster could be brought back. ``rank``: the worst first."""
+    """Recoverability of a cluster. A lower ``rank`` is worse."""
 
     rank: int = UNKNOWN
-    sentence: str = "nothing is known about an archive"
+    sentence: str = "no archive reported"
 
     @property
     def word(self) -> str:
@@ -63,7 +63,7 @@ class Recovery:
 
 @dataclass(frozen=True)
 class Row:
-    """One cluster. ``sentence`` says what is going on; ``needs_somebody``: pgherd cannot end it by itself."""
+    """One cluster. ``sentence`` describes its state. ``needs_somebody`` is True if the user must act."""
 
     namespace: str
     name: str
@@ -77,9 +77,9 @@ class Row:
     age: str = ""
     recovery: Recovery = Recovery()
     archived: bool = False
-    """It has an archive, whatever is in it."""
+    """True if it has an archive, even an empty one."""
     waits: bool = False
-    """For a maintenance window, for other clusters, or for somebody's word."""
+    """True if a change waits for a maintenance window, a rollout slot or approval."""
 
     @property
     def path(self) -> str:
@@ -88,7 +88,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Matter:
-    """One cause with all clusters that it has."""
+    """One cause and the clusters that it affects."""
 
     sentence: str
     health: Health
@@ -96,7 +96,7 @@ class Matter:
 
 
 def row(resource: PostgresqlResource) -> Row:
-    """What its manifest and its conditions say."""
+    """Build a row from the manifest and the conditions."""
     spec, status = fields(resource.spec), msgspec.json.decode(resource.status)
     conditions = {entry["type"]: entry for entry in status.get("conditions") or ()} if isinstance(status, dict) else {}
     health, sentence, lasting = _health(conditions, deleting=resource.metadata.deleting)
@@ -133,7 +133,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
     if deleting:
         return Health.CHANGING, "is being deleted", False
     if not conditions:
-        return Health.CHANGING, "no operator has looked at it yet", False
+        return Health.CHANGING, "not yet reconciled by an operator", False
     progressing = conditions.get("Progressing", {})
     # A new cluster has no primary for a while, which is no failure.
     creating = (
@@ -155,14 +155,16 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         if condition.get("status") != bad or reason == Reason.NO_DUMP or (kind == "Ready" and without_members):
             continue
         fails = any(words in message for words in _FAILS_AGAIN)
-        if fails or (reason == Reason.BLOCKED and CURE in message):
+        if fails or (reason == Reason.BLOCKED and any(marker in message for marker in FIX_MARKERS)):
             return min(health, Health.DEGRADED), message, True
         return health, message, reason in _NEEDS_SOMEBODY and health is not Health.CHANGING
-    return (Health.HIBERNATED, str(conditions["Ready"].get("message")), False) if without_members else (WELL, "", False)
+    return (
+        (Health.HIBERNATED, str(conditions["Ready"].get("message")), False) if without_members else (HEALTHY, "", False)
+    )
 
 
 def matters(rows: Iterable[Row], *, needing_somebody: bool) -> tuple[Matter, ...]:
-    """What goes on, the worst first; clusters whose sentences differ in their own name only have one cause."""
+    """Group clusters by cause, worst first. Messages that differ only in the cluster name are one cause."""
     causes: dict[str, list[Row]] = {}
     for entry in rows:
         if not entry.health.is_as_wanted and entry.needs_somebody is needing_somebody:
@@ -207,6 +209,7 @@ def _fits(entry: Row, word: str) -> bool:
         return word in f"{entry.namespace}/{entry.name}".lower()
     field, comparison, value = match.groups()
     if field == "status":
+        value = "healthy" if value == "well" else value  # for bookmarks from 0.1.0
         return not entry.health.is_as_wanted if value == "not-ok" else entry.health.word == value
     present = str(getattr(entry, field)).lower()
     if comparison is None:

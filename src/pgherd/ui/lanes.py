@@ -1,6 +1,6 @@
-"""A plan over time, as a drawing: a lane for each member, and one for writes, which pause. Pure.
+"""Layout of a plan over time: one lane per member and one for write pauses. Pure.
 
-Only what clients notice has a length of its own; quiet steps take a moment.
+Steps without client impact get no bar.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pgherd.forecast.forecast import ForecastStep
 from pgherd.plan.steps import Impact
 
 SHORTEST = 0.8
-"""Percent, of a bar that is over in a moment."""
+"""Minimum width of a bar, in percent."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ _SWITCH = re.compile(r"(?:switch over from (\S+) to|fail over to) (\S+)")
 
 
 def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) -> Lanes | None:
-    """None when clients notice nothing, because then there is nothing to see."""
+    """Lay out the steps. Returns None if none has client impact."""
     if not any(item.step.impact not in (Impact.NONE, Impact.RELOAD) for item in steps):
         return None
     total = sum(item.seconds for item in steps) or 1.0

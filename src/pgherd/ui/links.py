@@ -1,6 +1,6 @@
-"""The way into the console of one person: a link that is good for one browser; then there is another one.
+"""One-time sign-in links for a local console.
 
-Nothing here needs a web server, so a console can be announced long before anybody comes.
+This needs no web server, so a link can be printed before the server is loaded.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from pathlib import Path
 
 ENTER = "/enter"
 LENGTH = 32
-"""Random bytes of what lets browsers in."""
+"""Random bytes in a session secret."""
 
 
 class Links:
-    """``announce`` is told each new link, as a path with its key."""
+    """Issues one link at a time, and calls ``announce`` with the path of each."""
 
     def __init__(self, announce: Callable[[str], None]) -> None:
         self._announce = announce
         self._renew()
 
     def opens(self, key: str) -> bool:
-        """Whether this is the key of the present link, which is used up by it."""
+        """Return True if ``key`` belongs to the current link, and then replace that link."""
         if not compare_digest(key.encode(), self._key.encode()):
             return False
         self._renew()
@@ -37,12 +37,12 @@ class Links:
 
 
 def write_link(file: Path, link: str) -> None:
-    """For programs of the same user only. The process is named because a link ends with it."""
+    """Write the link to a private file, with the PID of the process that it is valid for."""
     _write(file, json.dumps({"pid": os.getpid(), "link": link}))
 
 
 def lasting_session(file: Path) -> str:
-    """What the browsers that were let in prove themselves by, the same after a restart: open pages go on."""
+    """Read or create the session secret. It survives restarts, so open pages keep working."""
     try:
         session = file.read_text()
     except OSError:
@@ -54,7 +54,7 @@ def lasting_session(file: Path) -> str:
 
 
 def _write(file: Path, text: str) -> None:
-    """Readable by the same user only, and never half written."""
+    """Write a file atomically, readable only by its owner."""
     draft = file.with_suffix(f"{file.suffix}.new")
     draft.unlink(missing_ok=True)
     with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as writing:

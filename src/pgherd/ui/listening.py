@@ -1,4 +1,4 @@
-"""Where the console listens: known before its web server is loaded, so that a port that is taken is said at once."""
+"""Opens the console's socket before the web server is loaded, so that a port conflict is reported immediately."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pgherd.errors import PgherdError
 
 
 def listen(address: str, port: int) -> socket.socket:
-    """Whoever comes from now on is answered, if only later. Raises PgherdError when the port is taken."""
+    """Start listening. Connections queue until the server runs. Raises PgherdError if the port is in use."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         return socket.create_server((address, port), family=family, dualstack_ipv6=address == "::")
     except OSError as error:
-        raise PgherdError(f"{address}:{port}: {error.strerror}. Cure: another port, as --port {port + 1}") from None
+        raise PgherdError(f"{address}:{port}: {error.strerror}. To fix: use --port {port + 1}") from None

@@ -1,4 +1,4 @@
-"""A field of a manifest is changed in its text: its own characters and no others, so that comments stay. Pure."""
+"""Edits single fields in a manifest's text, preserving comments and formatting. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pgherd.errors import Fault, ManifestError
 
 
 def value_at(text: str, path: Sequence[str]) -> str:
-    """The scalar there as it reads, empty when there is none or the text is no YAML."""
+    """Return the scalar at ``path``, or an empty string if there is none or the YAML is invalid."""
     try:
         node = _node(_root(text), path)
     except yaml.YAMLError:
@@ -21,24 +21,24 @@ def value_at(text: str, path: Sequence[str]) -> str:
 
 
 def with_value(text: str, path: Sequence[str], value: Any) -> str:
-    """The text with another scalar there; what is missing on the way is added, ``None`` removes nothing but the value.
+    """Set the scalar at ``path``, creating missing parents. ``None`` clears the value and keeps the key.
 
-    Raises ManifestError when the text is no YAML, or something else than a mapping stands in the way.
+    Raises ManifestError if the YAML is invalid or a parent is not a mapping.
     """
     try:
         root = _root(text)
     except yaml.YAMLError as error:
-        raise ManifestError("the manifest", [Fault("manifest", f"is no YAML: {error}")]) from None
+        raise ManifestError("the manifest", [Fault("manifest", f"is not valid YAML: {error}")]) from None
     if node := _node(root, path):
         if not isinstance(node, yaml.ScalarNode):
-            raise ManifestError("the manifest", [Fault(".".join(path), "is no single value", "edit the text")])
+            raise ManifestError("the manifest", [Fault(".".join(path), "is not a scalar", "edit the text")])
         return text[: node.start_mark.index] + _scalar(value) + text[node.end_mark.index :]
     depth = len(path) - 1
     while depth and _node(root, path[:depth]) is None:
         depth -= 1
     parent = _node(root, path[:depth])
     if not isinstance(parent, yaml.MappingNode):
-        raise ManifestError("the manifest", [Fault(".".join(path[:depth]), "holds no fields", "edit the text")])
+        raise ManifestError("the manifest", [Fault(".".join(path[:depth]), "is not a mapping", "edit the text")])
     return _added(text, parent, path[depth:], value)
 
 
@@ -79,7 +79,7 @@ def _added(text: str, parent: yaml.MappingNode, keys: Sequence[str], value: Any)
 
 
 def _end(node: yaml.Node) -> int:
-    """Behind the last character of a node; a block mapping itself would claim the comments that follow it."""
+    """Return the offset after a node. A block mapping's own end mark would include trailing comments."""
     if isinstance(node, yaml.MappingNode | yaml.SequenceNode) and node.value and not node.flow_style:
         last = node.value[-1]
         return _end(last[1] if isinstance(last, tuple) else last)

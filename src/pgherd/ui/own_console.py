@@ -1,4 +1,4 @@
-"""The console on somebody's own machine, with the rights of his kubeconfig."""
+"""The single-user console, which runs locally with the user's kubeconfig."""
 
 from __future__ import annotations
 
@@ -18,10 +18,7 @@ from pgherd.ui.serving import run
 
 
 def serve(options: argparse.Namespace, listener: socket.socket, links: Callable[[], Links]) -> None:
-    """Until it is interrupted. ``links`` is called when people may come.
-
-    Raises PgherdError when there is no API server.
-    """
+    """Serve until interrupted. Calls ``links`` when ready. Raises PgherdError if the API server is unreachable."""
     asyncio.run(_serve(options, listener, links))
 
 

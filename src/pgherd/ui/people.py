@@ -1,7 +1,7 @@
-"""Who uses the console, and what the API server lets him do and see.
+"""Console users and their permissions.
 
-The answers decide only what is offered; what happens is decided by the API server at each call. They are asked for in
-the person's own name, so the console needs no right for it, and remembered for :data:`FRESH` seconds.
+These checks only decide which actions a page offers; the API server authorises every call. They run as the user, so the
+console needs no permission for them, and are cached for :data:`FRESH` seconds.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ RIGHTS: Mapping[str, Right] = {
     "passwords": Right("list", SECRETS),
     "logs": Right("get", PODS, "log"),
 }
-"""What pages offer → the right that it needs."""
+"""The permission that each action requires."""
 
 
 @dataclass(frozen=True)
 class Person:
-    """``name`` is what pages and the log show. ``signed_in``: he can sign out."""
+    """A user. ``name`` appears in pages and logs. ``signed_in`` is True if they can sign out."""
 
     name: str
     identity: Identity = OURSELVES
@@ -39,13 +39,13 @@ class Person:
 
     @property
     def key(self) -> tuple[str, str, tuple[str, ...]]:
-        """Tells apart who may have different rights; two may be called the same."""
+        """Cache key. Users with the same name may have different permissions."""
         return self.name, self.identity.user, self.identity.groups
 
 
 @dataclass(frozen=True)
 class Offers:
-    """What a page may offer in one namespace. ``read_only``: nothing that changes anything, to anybody."""
+    """The actions available in one namespace. ``read_only`` disables all changes for every user."""
 
     namespace: str
     missing: Mapping[str, Right]
@@ -55,7 +55,7 @@ class Offers:
         return offer not in self.missing and not (self.read_only and offer not in ("logs", "passwords"))
 
     def reason(self, offer: str) -> str:
-        """Why not; empty when it is offered."""
+        """Explain why an action is unavailable. Returns an empty string if it is available."""
         if offer in self:
             return ""
         if self.read_only and offer not in ("logs", "passwords"):
@@ -64,13 +64,13 @@ class Offers:
 
 
 class Permissions:
-    """Answers of the API server by person."""
+    """Cache of access reviews, per user."""
 
     def __init__(self) -> None:
         self._answers: dict[tuple[Hashable, Right, str], tuple[float, bool]] = {}
 
     async def allowed(self, person: Person, kube: Kube, right: Right, namespace: str = "") -> bool:
-        """``kube`` acts as the person; ``namespace`` empty: everywhere."""
+        """Check a permission. ``kube`` acts as the user. An empty ``namespace`` means all."""
         place, now = (person.key, right, namespace), time.monotonic()
         if place not in self._answers or self._answers[place][0] < now - FRESH:
             self._answers[place] = (now, await may(kube, right, namespace))
@@ -85,12 +85,12 @@ class Permissions:
         return frozenset(candidate for candidate, answer in zip(candidates, answers, strict=True) if answer)
 
     async def offers(self, person: Person, kube: Kube, namespace: str) -> Offers:
-        """All questions of a cluster's page at once."""
+        """Check all actions concurrently."""
         answers = await asyncio.gather(*(self.allowed(person, kube, right, namespace) for right in RIGHTS.values()))
         missing = {offer: right for (offer, right), answer in zip(RIGHTS.items(), answers, strict=True) if not answer}
         return Offers(namespace, missing, read_only=not person.identity.writes)
 
     def forget_old(self) -> None:
-        """Called now and then, so that people who left cost nothing."""
+        """Remove expired entries."""
         now = time.monotonic()
         self._answers = {place: entry for place, entry in self._answers.items() if entry[0] >= now - FRESH}

@@ -1,7 +1,7 @@
-"""What somebody changed in a manifest, put onto what that manifest has become meanwhile. Pure.
+"""Three-way merge of a user's edits onto the current manifest. Pure.
 
-Whoever edits sees the manifest as it was when he began. Only what he changed since then is his wish: a field that
-somebody else wrote in the meantime is not in his text, and that is no wish to remove it.
+Only the user's own changes are applied. A field that another writer added during the edit is missing from the user's
+text, but must not be removed.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ Spec = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class Rebased:
-    """``spec``: as it will be. ``patch``: what that changes now. ``collisions``: fields that both wrote differently."""
+    """The merged ``spec``, the ``patch`` that produces it, and the fields that both sides changed differently."""
 
     spec: Spec
     patch: dict[str, Any]
@@ -23,7 +23,7 @@ class Rebased:
 
 
 def rebase(begun: Spec, edited: Spec, present: Spec) -> Rebased:
-    """``begun``: what the person saw first; ``edited``: what he made of it; ``present``: the cluster's."""
+    """Apply the difference between ``begun`` and ``edited`` to ``present``."""
     wish = merge_patch(begun, edited)
     spec = _applied(present, wish)
     collisions = tuple(
@@ -48,7 +48,7 @@ def merge_patch(before: Spec, after: Spec) -> dict[str, Any]:
 
 
 def _applied(target: Any, patch: Any) -> Any:
-    """As an API server applies it."""
+    """Apply a merge patch as the API server does."""
     if not isinstance(patch, Mapping):
         return patch
     result = dict(target) if isinstance(target, Mapping) else {}

@@ -1,4 +1,4 @@
-"""Templates, and what all of them may use."""
+"""Template rendering, with the shared globals and filters."""
 
 from __future__ import annotations
 
@@ -47,19 +47,19 @@ TEMPLATES.filters["breakable"] = breakable
 
 
 def whole(visit: Visit, page: Page) -> str:
-    """The document."""
+    """Render the complete document."""
     url = visit.request.url
     live = f"{url.path}?{url.query}" if url.query else url.path
     return _render(visit, page, "page.html", main=page.template, live=live if page.live else "")
 
 
 def main_part(visit: Visit, page: Page) -> str:
-    """Only what changes in an open page."""
+    """Render the part of a page that live updates replace."""
     return _render(visit, page, page.template)
 
 
 def part(visit: Visit, template: str, **content: Any) -> str:
-    """Something that is added to an open page."""
+    """Render a fragment to add to an open page."""
     return TEMPLATES.get_template(template).render(content, clock=visit.clock)
 
 

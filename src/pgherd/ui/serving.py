@@ -9,17 +9,17 @@ import uvicorn
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 GRACE = 1
-"""Seconds for open requests when it ends. Streams never end by themselves."""
+"""Seconds to wait for open requests at shutdown. Streams never finish by themselves."""
 
 
 async def run(app: ASGIApp, listener: socket.socket) -> None:
-    """Until SIGINT or SIGTERM."""
+    """Serve until SIGINT or SIGTERM."""
     config = uvicorn.Config(_ending(app), log_level="warning", timeout_graceful_shutdown=GRACE, server_header=False)
     await uvicorn.Server(config).serve([listener])
 
 
 def _ending(app: ASGIApp) -> ASGIApp:
-    """Streams are cancelled when the console ends. That is their ordinary end, and no failure to report."""
+    """Treat the cancellation of a stream at shutdown as a normal end of the response."""
 
     async def serve(scope: Scope, receive: Receive, send: Send) -> None:
         try:

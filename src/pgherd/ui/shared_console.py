@@ -31,10 +31,11 @@ ORDINARY_PORTS = {"http": 80, "https": 443}
 
 @dataclass(frozen=True)
 class SharedSettings:
-    """``origin``: what browsers call it. ``namespaces`` empty: all.
+    """Settings of a shared console.
 
-    ``configuration``: the operator's, which the console reads by itself, as NAMESPACE/NAME or configmap/NAMESPACE/NAME;
-    empty: people read it themselves.
+    ``origin`` is its public URL. Empty ``namespaces`` means all. ``configuration`` names the operator's configuration
+    as NAMESPACE/NAME or configmap/NAMESPACE/NAME. If it is set, the console reads it with its own permissions instead
+    of the user's.
     """
 
     origin: str
@@ -51,7 +52,7 @@ class SharedSettings:
 
         def needed(name: str) -> str:
             if not environment.get(name):
-                raise PgherdError(f"{name} is not set, and a console for several people needs it: see docs/console.md")
+                raise PgherdError(f"{name} is not set. A shared console requires it: see docs/console.md")
             return environment[name]
 
         secret = environment.get("OIDC_CLIENT_SECRET")
@@ -81,28 +82,28 @@ class SharedSettings:
 
 
 def _names(environment: Mapping[str, str], name: str) -> frozenset[str]:
-    """A JSON list, because names of groups may have any sign in them."""
+    """Parse a JSON list. Group names may contain any character, so no separator would do."""
     try:
         said = json.loads(environment.get(name) or "[]")
     except ValueError:
         said = None
     if not isinstance(said, list) or not all(isinstance(one, str) and one for one in said):
-        raise PgherdError(f'{name}: write a JSON list of names, as ["payments", "shop"]')
+        raise PgherdError(f'{name}: write a JSON list of names, such as ["payments", "shop"]')
     return frozenset(said)
 
 
 def _origin(address: str) -> str:
-    """As browsers write it: without a path, and without a port that goes without saying."""
+    """Normalise a URL to an origin: no path and no default port."""
     parts = urlsplit(address)
     if parts.scheme not in ORDINARY_PORTS or not parts.hostname or parts.path.strip("/") or parts.query:
-        raise PgherdError(f"APP_URL: {address}: write the address of the console, as https://pgherd.example.org")
+        raise PgherdError(f"APP_URL: {address}: use the console's URL, such as https://pgherd.example.org")
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     port = parts.port if parts.port not in (None, ORDINARY_PORTS[parts.scheme]) else None
     return f"{parts.scheme}://{host}{f':{port}' if port else ''}"
 
 
 def serve(kubeconfig: str | None, context: str | None) -> None:
-    """Until it is interrupted. Raises PgherdError."""
+    """Serve until interrupted. Raises PgherdError."""
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("httpx2").setLevel(logging.WARNING)
     settings = SharedSettings.read(os.environ)
@@ -125,9 +126,9 @@ async def _serve(
 
 
 def _require_token(kube: Kube) -> None:
-    """A client certificate goes along with each call and counts more than a person's token."""
+    """Reject a client certificate: it is sent with every call and takes precedence over the user's token."""
     if kube.connection.credentials.configuration.cert_file:
         raise PgherdError(
-            "the console's own kubeconfig has a client certificate, which would stand for everybody who signs in. "
-            "Cure: a kubeconfig with the token of a ServiceAccount"
+            "the console's kubeconfig has a client certificate, which would override every user's identity. To fix: "
+            "use a kubeconfig with a ServiceAccount token"
         )

@@ -1,7 +1,7 @@
-"""Pages that stay alive: one stream of server-sent events for each open page.
+"""Live updates through server-sent events.
 
-Browsers open six connections to a host, so there is never more than one. A comment now and then keeps proxies from
-closing it, and no stream survives the end of the console.
+Each page uses one stream, because browsers allow only six connections per host. Periodic comments keep proxies from
+closing it. All streams end when the console stops.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ QUIET = ": nothing new\n\n"
 
 
 async def while_admitted(admission: Admission, stream: AsyncIterator[str]) -> AsyncIterator[str]:
-    """Nothing more is said to who has signed out."""
+    """Forward the stream until the user's sign-in ends."""
     async for text in stream:
         if not admission.lasts():
             return
@@ -41,9 +41,9 @@ async def renewals(visit: Visit, asked: Callable[[Visit], Awaitable[Page]]) -> A
 
 
 def difference(last: str, body: str) -> str:
-    """Only those parts of a page that changed, if nothing else did: a herd of 1,000 clusters weighs more than its news.
+    """Return only the changed parts if the rest is unchanged. A full page of 1,000 clusters is large.
 
-    A template marks a part inside of the element that has its id: ``<!--part ID-->…<!--end-->``.
+    A template marks a part inside the element with its id: ``<!--part ID-->…<!--end-->``.
     """
     if _PART.sub("", last) != _PART.sub("", body):
         return body

@@ -1,6 +1,6 @@
-"""What can be restored, as a drawing over time. Pure.
+"""Layout of the recovery timeline. Pure.
 
-Places are in percent of the width, so that the text beside them keeps its size on every screen.
+Positions are percentages of the width, so labels keep their size on every screen.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ MOST_TICKS = 8
 EDGE = 6.0
 """Percent of the width: a text whose middle is nearer to an end than this would be cut off there."""
 MARGIN = 0.02
-"""Of the length, before the first backup and after the last moment."""
+"""Margin at both ends, as a fraction of the time range."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class TimeLine:
 def time_line(
     content: ArchiveContent, possible: Sequence[Window], chosen: datetime | None, clock: Clock
 ) -> TimeLine | None:
-    """None when nothing can be restored. ``possible``: the windows with what only the members have."""
+    """Lay out the timeline, or return None if nothing is restorable. ``possible`` includes unarchived WAL."""
     if not content.windows:
         return None
     first, last = content.windows[0].start, max(clock.now, content.windows[-1].end)
@@ -100,6 +100,6 @@ def ticks(start: datetime, end: datetime, clock: Clock) -> Iterable[tuple[dateti
 
 
 def base_of(content: ArchiveContent, moment: datetime) -> datetime | None:
-    """When the base backup was finished from which that moment is restored."""
+    """Return the end time of the base backup that a restore to ``moment`` starts from."""
     finished = [datetime.fromisoformat(backup["finished"]) for backup in content.backups]
     return max((time for time in finished if time <= moment), default=None)

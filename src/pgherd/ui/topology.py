@@ -1,6 +1,6 @@
-"""One cluster as a drawing: the ways in, the members, and who streams from whom. Pure: places in a picture.
+"""Layout of a cluster's diagram: endpoints, members and replication streams. Pure.
 
-Places are in units of the picture, which is scaled to its frame; the page's table says the same in words.
+Positions are in SVG units. The table on the page gives the same information as text.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ def _down(start: int, column: int, index: int) -> str:
 
 
 def _under(primary: tuple[int, int], replica: tuple[int, int]) -> str:
-    """Around the members between them."""
+    """Route an arrow below the members in between."""
     low = replica[1] + HEIGHT + 16
     return f"M {primary[0] + BOX - 24} {primary[1] + HEIGHT} V {low} H {replica[0] + 24} V {replica[1] + HEIGHT + 6}"
 
@@ -94,7 +94,7 @@ def _member(member: MemberRow, x: int, y: int) -> Box:
     kind = "primary" if member.leads else "replica"
     if not member.healthy:
         kind = "missing"
-    role = {"leader": "Primary", "standby_leader": "Leader of a standby", "": "No role yet"}.get(member.role, "Replica")
+    role = {"leader": "Primary", "standby_leader": "Standby leader", "": "No role yet"}.get(member.role, "Replica")
     synchronous = "synchronous, " if "sync" in member.role or "quorum" in member.role else ""
     behind = "" if member.leads or member.lag is None else f"{synchronous}{readable(member.lag)} behind"
     lines = (member.name, behind or (f"timeline {member.timeline}" if member.timeline else member.state or "no answer"))

@@ -1,7 +1,6 @@
-"""One request of one person, and the page that answers it.
+"""The request that a page handler receives, and the page that it returns.
 
-Everything is read and written with the rights of that person: :attr:`Visit.kube` is the only way of a page to the API
-server.
+Pages reach the API server only through :attr:`Visit.kube`, which has the user's permissions.
 """
 
 from __future__ import annotations
@@ -27,19 +26,19 @@ from pgherd.ui.people import RIGHTS, SEE, Offers, Permissions, Person
 
 @dataclass(frozen=True)
 class Console:
-    """What all visits share."""
+    """State shared by all requests."""
 
     kube: Kube
     changes: Changes
     operator: Session | None = None
-    """Who reads the operator's configuration, which forecasts are made with, for people who may not."""
+    """Reads the operator's configuration for forecasts, on behalf of users who may not read it."""
     permissions: Permissions = field(default_factory=Permissions)
     archives: Archives = field(default_factory=Archives)
 
 
 @dataclass(frozen=True)
 class Places:
-    """``namespaces`` that the console looks at, empty for all; ``everywhere``: the person may list clusters in all."""
+    """The watched ``namespaces`` (empty for all), and whether the user may list clusters ``everywhere``."""
 
     namespaces: tuple[str, ...]
     everywhere: bool
@@ -48,7 +47,7 @@ class Places:
     def missing(self) -> str:
         """Why there may be more clusters than are shown; empty when there are not."""
         if not self.everywhere and len(self.namespaces) != 1:
-            return "Only namespaces are shown where you have the right to list postgresqls."
+            return "Showing only namespaces where you have the right to list postgresqls."
         if self.namespaces:
             return f"Only {' and '.join(self.namespaces)} {'is' if len(self.namespaces) == 1 else 'are'} shown."
         return ""
@@ -56,7 +55,7 @@ class Places:
 
 @dataclass(frozen=True)
 class Visit:
-    """``kube`` acts as the ``person``. ``kept``: what an open page remembers from one rendering to the next."""
+    """A user's request. ``kube`` acts as that user. ``kept`` persists between renderings of an open page."""
 
     console: Console
     request: Request
@@ -69,16 +68,16 @@ class Visit:
 
     @property
     def session(self) -> Session:
-        """For the namespace in the address."""
+        """The session for the namespace in the URL."""
         return self.session_in(self.request.path_params["namespace"])
 
     def session_in(self, namespace: str) -> Session:
-        """For looking at clusters there."""
+        """Return a session for ``namespace``."""
         return Session(self.kube, namespace, self.console.operator)
 
     @property
     def key(self) -> Key:
-        """The cluster in the address."""
+        """The cluster named in the URL."""
         return Key(self.request.path_params["namespace"], self.request.path_params["name"])
 
     @cached_property
@@ -86,7 +85,7 @@ class Visit:
         return clock_of(unquote(self.request.cookies.get(COOKIE, "")))
 
     async def rows(self) -> list[Row]:
-        """All clusters that the person may see. Whoever counts, counts these."""
+        """Return the clusters that the user may see. All displayed counts must be based on these."""
         await self.console.changes.caches.synced()
         rows = self.console.changes.rows()
         namespaces = {row.namespace for row in rows}
@@ -94,7 +93,7 @@ class Visit:
         return rows if visible == namespaces else [row for row in rows if row.namespace in visible]
 
     async def home(self) -> str:
-        """Where a new cluster would go: the default namespace, or one of those with clusters where the person may."""
+        """Choose a namespace in which the user may create clusters, preferring the default one."""
         create, default = RIGHTS["create"], self.kube.namespace
         known = {*self.console.changes.namespaces, *(row.namespace for row in await self.rows())}
         for namespace in (default, *sorted(known - {default})):
@@ -108,24 +107,24 @@ class Visit:
         return Places(self.console.changes.namespaces, everywhere)
 
     async def offers(self, namespace: str = "") -> Offers:
-        """What the person may do in a namespace, by default that of the address."""
+        """Return the actions available in a namespace, by default the one in the URL."""
         namespace = namespace or str(self.request.path_params.get("namespace") or self.kube.namespace)
         return await self.console.permissions.offers(self.person, self.kube, namespace)
 
     async def archive(self) -> ArchiveContent:
-        """Of the cluster in the address. Raises PgherdError when it cannot be read."""
+        """List the cluster's archive. Raises PgherdError if it cannot be read."""
         return await self.console.archives.content(self.person.key, self.session, self.key.name)
 
     def query(self, name: str, default: str = "") -> str:
-        """A parameter of the address."""
+        """Return a query parameter."""
         return str(self.request.query_params.get(name, default))
 
 
 @dataclass(frozen=True)
 class Page:
-    """``about``: the cluster whose changes concern it; None for all of them. ``live``: it is rendered anew after them.
+    """A template with its content, or a redirect if ``to`` is set.
 
-    ``to``: another address that answers instead.
+    A ``live`` page is rendered again when the cluster ``about`` changes, or any cluster if that is None.
     """
 
     template: str
@@ -137,10 +136,10 @@ class Page:
 
 
 def address(key: Key, below: str = "") -> str:
-    """Of a cluster's page."""
+    """Return the URL path of a cluster's page."""
     return f"/clusters/{key.namespace}/{key.name}{below}"
 
 
 def go_to(path: str) -> Page:
-    """Answer with another address, after something was changed."""
+    """Redirect after a change."""
     return Page("", {}, to=path)

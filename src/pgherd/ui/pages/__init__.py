@@ -1,1 +1,1 @@
-"""The pages: each module answers one question of a person, and gives a template its view model."""
+"""Page handlers. Each builds the view model for a template."""

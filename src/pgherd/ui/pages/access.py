@@ -1,4 +1,4 @@
-"""Who can get in, and what may they do there? A password is shown to who may read its Secret, when asked for."""
+"""The Access page: roles, privileges and connection strings. Showing a password requires access to its Secret."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def roles(visit: Visit) -> Page:
 
 
 async def password(visit: Visit) -> Page:
-    """The same with the password of one role."""
+    """Show the page with one role's password revealed."""
     form = await visit.request.form()
     return await _page(visit, str(form.get("role", "")))
 
@@ -29,7 +29,7 @@ async def password(visit: Visit) -> Page:
 async def _page(visit: Visit, shown: str = "") -> Page:
     ahead = await look_ahead(visit.session, visit.key.name, "")
     if ahead.planned.context is None:
-        raise PgherdError(f"{visit.key}: the manifest cannot be used, so it names no roles. Cure: edit it")
+        raise PgherdError(f"{visit.key}: cannot list roles because the manifest is invalid. To fix: edit it")
     table = access(ahead.planned.context)
     secret = await _secret(visit, table, shown) if shown else None
     role, database = proposed_login(table, shown)
@@ -47,10 +47,10 @@ async def _page(visit: Visit, shown: str = "") -> Page:
 
 
 async def _secret(visit: Visit, table: Access, role: str) -> SecretObject:
-    """Read with the person's own right; that it was read is in the log, its value is not."""
+    """Read the Secret with the user's permissions, and log the access."""
     place = next((row.secret for row in table.roles if row.name == role), "")
     if not place:
-        raise NotFound(f"no Secret of {visit.key} is for role {role}", code=404)
+        raise NotFound(f"{visit.key} has no Secret for role {role}", code=404)
     namespace, _, name = place.partition("/")
     secret = await visit.kube.get(SECRETS.at(namespace, name))
     logger.info("%s: %r was shown the password of role %r", visit.key, visit.person.name, role)

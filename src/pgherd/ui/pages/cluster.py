@@ -1,4 +1,4 @@
-"""Does it serve, and would it survive a failure now? And: why did it do that?"""
+"""The Overview and History pages of a cluster."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ LAST = 3
 
 
 async def cluster(visit: Visit) -> Page:
-    """Members, ways in, and what happened last."""
+    """Show members, endpoints and recent changes."""
     session, key = visit.session, visit.key
     seen, history = await asyncio.gather(overview(session, key.name), read_history(session.kube, key))
     ways_in = [(pooler["name"], f"{pooler['pods']} pods, read and write", True) for pooler in seen.facts["poolers"][:1]]

@@ -1,4 +1,4 @@
-"""Which of mine need me?"""
+"""The start page: all clusters, with those that need attention first."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def clusters(visit: Visit) -> Page:
         "clusters.html",
         {
             "all": rows,
-            "well": sum(entry.health.is_as_wanted for entry in rows),
+            "healthy": sum(entry.health.is_as_wanted for entry in rows),
             "needing": herd.matters(rows, needing_somebody=True),
             "going_on": herd.matters(rows, needing_somebody=False),
             "teams": herd.by_team(rows),
@@ -39,9 +39,9 @@ async def clusters(visit: Visit) -> Page:
 
 
 def _in_place(visit: Visit, first: Sequence[herd.Row], rows: Sequence[herd.Row]) -> tuple[list[herd.Row], int]:
-    """In an open page no row moves under the pointer: the rows that it began with, then new ones while there is room.
+    """Keep the row order of an open page stable, and append new rows until it is full.
 
-    ``first`` are those that would be shown now. Also how many of the rows would stand elsewhere.
+    ``first`` holds the rows that a reload would show. Returns the rows and how many are out of order.
     """
     order: list[str] = visit.kept.setdefault("rows", [])
     order += [row.path for row in first if row.path not in order][: PER_PAGE - len(order)]

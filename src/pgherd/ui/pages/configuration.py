@@ -1,4 +1,4 @@
-"""What counts here, who decided it, and what would a change cost?"""
+"""The Configuration page: effective values, their sources and the impact of a change."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pgherd.ui.visit import Page, Visit
 
 
 async def configuration(visit: Visit) -> Page:
-    """Fields of the manifest and parameters of PostgreSQL; ``all`` shows those that nobody wrote, too."""
+    """Show manifest fields and PostgreSQL parameters. The query parameter ``all`` includes unset fields."""
     resource = await find(visit.session, visit.key.name)
     members = await look(visit.session, visit.key.name)
     settings = await of_cluster(visit.session)

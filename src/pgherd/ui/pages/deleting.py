@@ -1,4 +1,4 @@
-"""What goes when a cluster is deleted, and what stays? It is deleted only by its name, typed."""
+"""The Delete page. The user confirms by typing the cluster's name."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pgherd.ui.visit import Page, Visit, go_to
 
 
 async def delete(visit: Visit) -> Page:
-    """GET: the outlook. POST with the name: exactly the cluster that was shown is deleted, no later one of its name."""
+    """Preview the deletion (GET) or perform it (POST). The UID protects a newer cluster of the same name."""
     key, mistyped = visit.key, False
     resource = await find(visit.session, key.name)
     ahead = await look_ahead(visit.session, key.name, "")
@@ -27,7 +27,7 @@ async def delete(visit: Visit) -> Page:
     if visit.request.method == "POST":
         form = await visit.request.form()
         if form.get("uid") != resource["metadata"]["uid"]:
-            raise PgherdError(f"{key} was deleted and made anew since this page was opened. Cure: open it again")
+            raise PgherdError(f"{key} was deleted and recreated since this page was opened. To fix: open it again")
         mistyped = str(form.get("name", "")).strip() != str(key)
         if not mistyped:
             if confirmation:

@@ -1,4 +1,4 @@
-"""How does it work, and what do I do now? The documentation, also without the internet."""
+"""The Help pages, which serve the manual offline."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Reader:
         self._documentation = documentation
 
     async def read(self, visit: Visit) -> Page:
-        """A page, or what was found."""
+        """Show a page or search results."""
         path, words = str(visit.request.path_params.get("page", "")), visit.query("q").strip()
         if not words and (url := self._documentation.moved_to(path)):
             return Page("", {}, to=url)

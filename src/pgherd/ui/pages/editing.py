@@ -1,4 +1,4 @@
-"""How do I ask for it? A manifest is edited, its consequences are shown, and only from there it is sent."""
+"""The manifest editor. A change can be applied only from the page that shows its plan."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ async def edit(visit: Visit) -> Page:
 
 
 async def plan(visit: Visit) -> Page:
-    """What will clients notice of an edited manifest? With ``apply`` it is sent, if the cluster is still the same."""
+    """Show the plan for an edited manifest. With ``apply``, apply it unless the stored manifest has changed."""
     session, key, form = visit.session, visit.key, await visit.request.form()
     draft = _draft(form, key)
     if not draft.usable or draft.manifest is None or "back" in form:
@@ -69,7 +69,7 @@ async def plan(visit: Visit) -> Page:
 
 
 def _manifest_of(resource: Object) -> str:
-    """Which manifest of which cluster this is. Unlike the resource version it says nothing of the status."""
+    """Identify a manifest revision. Unlike the resource version, this ignores status updates."""
     return f"{resource['metadata']['uid']}/{resource['metadata']['generation']}"
 
 
@@ -79,7 +79,7 @@ async def new(visit: Visit) -> Page:
 
 
 async def create(visit: Visit) -> Page:
-    """What will be made of a new manifest? With ``apply`` it is."""
+    """Show the plan for a new cluster. With ``apply``, create it."""
     form = await visit.request.form()
     draft = _draft(form, None)
     if not draft.usable or draft.manifest is None or "back" in form:
@@ -108,7 +108,7 @@ async def creation(visit: Visit, key: Key, manifest: Mapping[str, Any], draft: D
 
 
 async def check(visit: Visit) -> dict[str, Any]:
-    """While somebody types: the text with the fields that he changed, its faults, and what it would bring."""
+    """Validate while the user types. Returns the updated text, its findings and the client impact."""
     key = visit.key if "name" in visit.request.path_params else None
     draft = _draft(await visit.request.form(), key)
     resource = await find(visit.session, key.name) if key and draft.usable else None
@@ -135,7 +135,7 @@ async def check(visit: Visit) -> dict[str, Any]:
 
 
 async def _consequence(visit: Visit, draft: Draft, resource: Object | None) -> str:
-    """What clients would notice, in a sentence. ``resource`` None: of a new cluster."""
+    """Summarise the client impact. ``resource`` is None for a new cluster."""
     if resource is None:
         metadata = (draft.manifest or {}).get("metadata") or {}
         place = Key(str(metadata.get("namespace") or visit.kube.namespace), str(metadata.get("name")))
@@ -155,7 +155,7 @@ def _rebased(draft: Draft, resource: Object) -> Rebased:
 
 
 def _draft(form: Mapping[str, Any], key: Key | None) -> Draft:
-    """What was sent. A field that cannot be written into the text is a remark like any other."""
+    """Parse the submitted form. If a field cannot be written into the text, validate the text alone."""
     namespace, name = (key.namespace, key.name) if key else ("", "")
     try:
         draft = read(submitted(form), namespace, name)
@@ -165,7 +165,7 @@ def _draft(form: Mapping[str, Any], key: Key | None) -> Draft:
 
 
 async def editor(visit: Visit, key: Key | None, draft: Draft, status: int = 200, notice: str = "") -> Page:
-    """``key`` None: of a new cluster."""
+    """Show the editor. ``key`` is None for a new cluster."""
     namespace = key.namespace if key else await visit.home()
     groups = groups_of(draft.text, await _defaults(visit, namespace), new=key is None)
     content: dict[str, Any] = {"key": key, "draft": draft, "notice": notice, "groups": groups}
@@ -174,7 +174,7 @@ async def editor(visit: Visit, key: Key | None, draft: Draft, status: int = 200,
 
 
 async def _defaults(visit: Visit, namespace: str) -> Mapping[str, tuple[str, str]]:
-    """What the operator's configuration says where a manifest is silent; nothing when that cannot be read here."""
+    """Return the defaults from the operator's configuration, or none if it cannot be read."""
     with suppress(PgherdError):
         settings = await of_cluster(visit.session_in(namespace))
         return option_defaults(settings.config) if settings.obj else {}

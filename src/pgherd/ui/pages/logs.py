@@ -1,4 +1,4 @@
-"""What did they say? All members and poolers of a cluster on one axis of time, and new lines as they come."""
+"""The Logs page: the live logs of all members and poolers, merged by time."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from pgherd.client.views.overview import find
 from pgherd.ui.visit import Page, Visit
 
 TAIL = 300
-"""Lines of each pod that are looked through at first."""
+"""Lines initially read from each pod."""
 AT_FIRST = 300
-"""The newest of them, of all pods together, that a page begins with: each costs a slow browser half a millisecond."""
+"""Lines initially shown. Each costs a slow browser half a millisecond."""
 GATHER = 0.4
 """Seconds for which new lines are gathered before they are sent."""
 MOST = 2000
@@ -25,7 +25,7 @@ BEAT = 15.0
 
 @dataclass(frozen=True)
 class Filter:
-    """``level``: empty, warning or error. ``text``: in any case. ``source``: one pod, empty for all."""
+    """A log filter. ``level`` is warning or error, ``text`` ignores case, ``source`` is a pod. Empty matches all."""
 
     level: str = ""
     text: str = ""

@@ -1,4 +1,4 @@
-"""Switchover, restart and their sisters: what clients will notice, and then the word to the operator."""
+"""Pages that preview and request operations such as a switchover or restart."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pgherd.ui.visit import Page, Visit, address, go_to
 
 @dataclass(frozen=True)
 class Operation:
-    """``title`` as on a button. ``argument``: what its page asks for besides; it may be left open unless ``needed``."""
+    """An operation's texts and its ``argument``, which is optional unless ``needed``."""
 
     title: str
     consequence: str
@@ -28,25 +28,25 @@ class Operation:
     needed: bool = False
 
     def button(self, value: str) -> str:
-        """It names the member: who has chosen another one since the plan was made has not seen what that brings."""
+        """Return the button label. It names the previewed member, in case the selection has changed since."""
         member = {"to": f" to {value}", "member": f" {value}"}.get(self.argument, "") if value else ""
         return f"{self.title}{member} now"
 
 
 OPERATIONS: Mapping[str, Operation] = {
-    "switchover": Operation("Switch over", "Another member takes over in good order.", "to"),
-    "restart": Operation("Restart", "PostgreSQL ends and starts again, replicas first.", "member"),
+    "switchover": Operation("Switch over", "A replica becomes the primary without data loss.", "to"),
+    "restart": Operation("Restart", "PostgreSQL restarts, replicas first.", "member"),
     "reload": Operation("Reload", "The servers read their configuration again.", "member"),
-    "rebuild": Operation("Rebuild", "The data of one member are thrown away and copied anew.", "member", needed=True),
-    "pause": Operation("Pause", "Nobody takes over when the primary fails, until you resume."),
-    "resume": Operation("Resume", "Patroni decides again who leads."),
-    "backup": Operation("Back up", "A member makes a full base backup; only its disk notices."),
-    "rotate": Operation("Rotate the password", "Programs read the new one from the Secret.", "role"),
+    "rebuild": Operation("Rebuild", "One member's data is discarded and copied again.", "member", needed=True),
+    "pause": Operation("Pause", "Automatic failover is disabled until you resume."),
+    "resume": Operation("Resume", "Automatic failover is enabled again."),
+    "backup": Operation("Back up", "A member takes a full base backup, which only adds disk load."),
+    "rotate": Operation("Rotate the password", "Applications must read the new password from the Secret.", "role"),
 }
 
 
 async def operation(visit: Visit) -> Page:
-    """What will clients notice? Asked for by a form, it is done."""
+    """Preview the operation (GET) or request it (POST)."""
     word = visit.request.path_params["action"]
     if word not in OPERATIONS:
         raise NotFound(f"there is no page {visit.request.url.path}", code=404)
@@ -71,19 +71,19 @@ async def operation(visit: Visit) -> Page:
 
 
 def _choices(members: Members, wanted: Operation) -> list[str]:
-    """Nobody hands the leadership to the member that has it, or copies the primary from itself."""
+    """List the eligible members. The primary cannot be a switchover target or be rebuilt."""
     replicas_only = wanted.argument == "to" or wanted.needed
     return [row.name for row in members.rows if not (replicas_only and row.leads)]
 
 
 async def now(visit: Visit) -> Page:
-    """What waits for a maintenance window, or for other clusters, and what would come if it went on now."""
+    """Preview (GET) or start (POST) the changes that wait for a maintenance window or rollout slot."""
     session, key = visit.session, visit.key
     if visit.request.method == "POST":
         await go_on(session, await find(session, key.name))
         return go_to(address(key, "/history"))
     ahead = await look_ahead(session, key.name, "", Supposition(now=True))
-    content: dict[str, Any] = {"word": "now", "operation": Operation("Go on", "Nothing waits for its window any more.")}
+    content: dict[str, Any] = {"word": "now", "operation": Operation("Proceed", "Pending changes run immediately.")}
     content |= {"value": "", "choices": [], "offers": await visit.offers()}
     content["command"] = f"pgherd now {key.name} -n {key.namespace}"
     return Page("operation.html", {**content, **foretold(key, ahead)}, key)

@@ -1,4 +1,4 @@
-"""Is the operator well, what does it do now, what waits in the fleet, and what is it told?"""
+"""The Operator pages: status, pending changes and options."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ FROM_NOBODY = (Origin.BUILT_IN, Origin.SCHEMA_DEFAULT)
 
 
 async def operator(visit: Visit) -> Page:
-    """Who leads, its queue, the clusters that wait, and what the cluster lacks for it."""
+    """Show the leader, its queue, waiting clusters and installation problems."""
     rows = await visit.rows()
     home = Session(visit.kube, visit.kube.namespace)
     content: dict[str, Any] = {"states": [], "problem": "", "source": "", "remarks": []}
@@ -33,7 +33,7 @@ async def operator(visit: Visit) -> Page:
         settings = await _settings(visit)
         content |= {"source": settings.source, "remarks": _remarks(settings)}
         states = await operators(Session(visit.kube, settings.namespace or home.namespace))
-        # What operators answer names and counts all clusters.
+        # The operator's answers reveal clusters in all namespaces.
         counts = (await visit.places()).everywhere
         content["states"] = states if counts else [replace(state, answers={}) for state in states]
     except PgherdError as error:
@@ -45,14 +45,14 @@ async def operator(visit: Visit) -> Page:
 
 
 async def _settings(visit: Visit) -> Settings:
-    """Raises Forbidden for who may not read them: the built-in defaults would be a guess."""
+    """Read the operator's settings. Raises Forbidden instead of falling back to defaults that may be wrong."""
     if not await visit.console.permissions.allowed(visit.person, visit.kube, READ):
-        raise Forbidden(f"the operator's configuration is shown to who has the right to {READ}", code=403)
+        raise Forbidden(f"viewing the operator's configuration needs the right to {READ}", code=403)
     return await of_cluster(Session(visit.kube, visit.kube.namespace))
 
 
 async def _checks(session: Session) -> list[Any]:
-    """Only what is not as it should be."""
+    """Return the installation checks that did not pass."""
     try:
         return [check async for check in installation(session) if check.state is not CheckState.OK]
     except PgherdError:

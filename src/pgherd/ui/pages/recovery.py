@@ -1,4 +1,4 @@
-"""To which moment can I go back, and can I trust it?"""
+"""The Recovery pages: restorable time ranges and point-in-time recovery."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ STEPS = (("-1 min", -60), ("-1 s", -1), ("+1 s", 1), ("+1 min", 60))
 
 
 async def recovery(visit: Visit) -> Page:
-    """Windows, gaps and base backups of one cluster, and a moment that is chosen."""
+    """Show the restorable windows, gaps, base backups and the selected time."""
     resource = await find(visit.session, visit.key.name)
     status = resource.get("status") or {}
     conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
@@ -45,16 +45,16 @@ async def recovery(visit: Visit) -> Page:
 
 
 def _of_walg(visit: Visit, archive: ArchiveContent) -> str:
-    """What is known where WAL-G keeps the archive."""
+    """Describe an archive that WAL-G manages."""
     newest = f", the newest of {visit.clock.minute(visit.clock.read(archive.backups[-1]['finished']))}"
     found = f"WAL-G has {len(archive.backups)} base backups{newest if archive.backups else ''}"
-    return f"{found}. Which moments can be restored is not known: that takes pods of pgherd's own image."
+    return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
 def _choice(
     visit: Visit, archive: ArchiveContent, stored: Sequence[Window], conditions: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """The moment in the address, else the last one that can be restored."""
+    """Build the view model for the time in the URL, or for the latest restorable time."""
     clock, text, refusal = visit.clock, visit.query("at"), ""
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     windows = with_newest(stored, clock.now) if works else stored
@@ -84,14 +84,14 @@ def _choice(
 
 
 def _other(moment: datetime) -> datetime:
-    """The moment that has the same time on the clock, when that hour comes twice."""
+    """Return the other instant with the same ambiguous local time."""
     naive = moment.replace(tzinfo=None, fold=0)
     same = [naive.replace(tzinfo=moment.tzinfo, fold=fold) for fold in (0, 1)]
     return same[0] if same[1].timestamp() == moment.timestamp() else same[1]
 
 
 async def restore(visit: Visit) -> Page:
-    """The plan of a new cluster with the data of that moment, or of a copy that goes by itself."""
+    """Show the plan for a new cluster or a temporary clone at the selected time."""
     form = await visit.request.form()
     moment, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
     require(moment, await restorable_with(visit.session, visit.key.name, moment))
@@ -107,7 +107,7 @@ async def restore(visit: Visit) -> Page:
 
 
 async def all_recoveries(visit: Visit) -> Page:
-    """Which of my clusters could not be brought back?"""
+    """List all clusters by recoverability, worst first."""
     rows = await visit.rows()
     fitting = herd.search(rows, visit.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
     safe = sum(row.recovery.rank == herd.SAFE for row in rows)

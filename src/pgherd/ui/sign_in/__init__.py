@@ -1,4 +1,1 @@
-"""Signing in to a console that several people use.
-
-Who somebody is says an issuer of OpenID Connect; what he may do says the API server.
-"""
+"""Sign-in for the shared console. The OpenID Connect issuer authenticates; the API server authorises."""

@@ -1,8 +1,8 @@
-"""Cookies of a console that people sign in to.
+"""Cookies of the shared console.
 
-Behind TLS their names begin with ``__Host-``: no other host of the same domain can set them. ``SameSite=Lax``, because
-a browser that comes back from the issuer, or from a link in an alert, has to be known; what changes something is a
-POST, for which browsers do not send them from elsewhere.
+With TLS their names start with ``__Host-``, so other hosts in the domain cannot set them. ``SameSite=Lax`` keeps the
+session when the user arrives from the issuer or an alert. That is safe because every change is a POST, which browsers
+send cross-site without these cookies.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from starlette.responses import Response
 
 SESSION = "session"
 UNDER_WAY = 600
-"""Seconds that somebody may take at the issuer's page."""
+"""Seconds allowed for signing in at the issuer."""
 HEADER = {"alg": "dir", "enc": "A256GCM"}
 
 
@@ -37,7 +37,7 @@ class Cookies:
         return request.cookies.get(self._name(SESSION), "")
 
     def let_in(self, answer: Response, value: str) -> None:
-        """Until the browser is closed, or the session ends."""
+        """Set the session cookie, which lasts until the browser is closed."""
         self._set(answer, SESSION, value)
 
     def let_out(self, answer: Response) -> None:
@@ -45,11 +45,11 @@ class Cookies:
         self._set(answer, SESSION, "", 0)
 
     def begin(self, answer: Response, state: str, kept: Mapping[str, Any]) -> None:
-        """What has to be known when the browser comes back, encrypted. One cookie for each page that waits."""
+        """Store the state of a sign-in in an encrypted cookie. Each pending sign-in has its own."""
         self._set(answer, state, jwe.encrypt_compact(HEADER, json.dumps(kept), self._key), UNDER_WAY)
 
     def begun(self, request: Request, state: str) -> dict[str, Any]:
-        """What :meth:`begin` kept; empty when there is nothing that is ours."""
+        """Return the state stored by :meth:`begin`, or an empty dict if it is missing or invalid."""
         try:
             plain = jwe.decrypt_compact(request.cookies.get(self._name(state), ""), self._key).plaintext
         except (JoseError, ValueError):
@@ -58,7 +58,7 @@ class Cookies:
         return kept
 
     def finish(self, answer: Response, state: str) -> None:
-        """Forget it."""
+        """Delete the state cookie."""
         self._set(answer, state, "", 0)
 
     def _name(self, of: str) -> str:

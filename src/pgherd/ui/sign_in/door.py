@@ -1,4 +1,4 @@
-"""The door of a console that several people use: to the issuer and back, then by a cookie until they sign out."""
+"""Authenticates requests to the shared console: a redirect to the issuer, then a session cookie."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from pgherd.ui.sign_in.issuer import Issuer
 from pgherd.ui.sign_in.sessions import Session, Sessions
 
 SIGNED_IN = "/signed-in"
-"""Where the issuer sends browsers back to; it has to know the whole address."""
+"""Path of the redirect URI, which must be registered with the issuer."""
 SIGN_OUT = "/sign-out"
 STATE = re.compile(r"[\w-]{8,100}")
 EARLY = 30.0
-"""Seconds before the end of a proof from which on it is renewed."""
+"""Seconds before expiry at which a token is renewed."""
 RETRY = 15_000
-"""Milliseconds after which an open page asks again whether somebody has signed in elsewhere."""
+"""Milliseconds until a signed-out page checks whether the user has signed in from another tab."""
 ENDED_PAGE = '<div class="head"><h1>Your sign-in has ended</h1></div><p><a class="button" href="">Sign in again</a></p>'
 ENDED = "Your sign-in has ended. Open the console in another tab, sign in there, then send this again.\n"
 
@@ -41,7 +41,7 @@ class SignIn:
         self._sessions = Sessions()
 
     async def admit(self, request: Request) -> Admission | Response:
-        """By the session. Whoever has none and asks for a page is sent to the issuer."""
+        """Authenticate by session or bearer token. Page requests without either are redirected to the issuer."""
         key = self._cookies.session(request)
         try:
             path = request.scope["path"]
@@ -56,19 +56,19 @@ class SignIn:
                 return self._admission(key, session)
             wanted = request.headers.get("accept", "")
             if request.method in READING and streams.MEDIA_TYPE in wanted:
-                # An open page: what it still shows is taken away.
+                # Clear the content of an open page.
                 return Response(f"retry: {RETRY}\n{streams.event(ENDED_PAGE)}", media_type=streams.MEDIA_TYPE)
             if request.method in READING and "text/html" in wanted:
                 return await self._leave(request)
         except Forbidden as error:
-            # Whoever is signed in there as somebody else can change that only there.
+            # To switch accounts, the user must sign out at the issuer.
             return _notice("You are not signed in", str(error), 403, await self._issuer.farewell())
         except PgherdError as error:
             return _notice("You are not signed in", str(error), 502)
         return PlainTextResponse(ENDED, 401)
 
     def _admission(self, key: str, session: Session) -> Admission:
-        """Ends with the session, and with the proof that it began with."""
+        """Return an admission that expires with the session or its current token."""
         person = session.person
 
         def lasts() -> bool:
@@ -77,7 +77,7 @@ class SignIn:
         return Admission(person, lasts)
 
     async def _current(self, key: str) -> Session | None:
-        """The session with a proof that counts."""
+        """Return the session if it is valid, renewing its token when due."""
         session = self._sessions.find(key)
         if session is None or session.proof.until > time.time() + EARLY:
             return session
@@ -95,11 +95,11 @@ class SignIn:
             except PgherdError:
                 self._sessions.close(key)
                 raise
-        # He may have signed out meanwhile.
+        # The user may have signed out during the renewal.
         return self._sessions.find(key) if session.proved else None
 
     async def _leave(self, request: Request) -> Response:
-        """To the issuer, with what has to be known afterwards in a cookie."""
+        """Redirect to the issuer, keeping the sign-in state in a cookie."""
         kept = request.scope["session"] = {}
         answer = await self._issuer.begin(request, f"{self._origin}{SIGNED_IN}")
         (state,) = (key.rpartition("_state_issuer_")[2] for key in kept)
@@ -108,11 +108,11 @@ class SignIn:
         return answer
 
     async def _arrive(self, request: Request) -> Response:
-        """Back from the issuer. Only the browser that went there has the cookie."""
+        """Handle the issuer's callback. Only the browser that started the sign-in has the cookie."""
         state = request.query_params.get("state", "")
         kept = self._cookies.begun(request, state) if STATE.fullmatch(state) else {}
         if not kept:
-            return _notice("This took too long", "Or your browser keeps no cookies for this console.", 400)
+            return _notice("Sign-in took too long", "Try again, and check that cookies are enabled.", 400)
         to = self._origin + str(kept.pop("to"))
         request.scope["session"] = kept
         proof = await self._issuer.finish(request)
@@ -126,7 +126,7 @@ class SignIn:
         self._sessions.close(key)
         answer = _notice(
             "You have signed out",
-            "The issuer may still know you, and let you in again without a password.",
+            "You may still be signed in at the identity provider, which then asks for no password.",
             200,
             await self._issuer.farewell(),
         )

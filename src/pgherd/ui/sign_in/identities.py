@@ -1,9 +1,9 @@
-"""As whom the console asks the API server for a person.
+"""Maps a signed-in user to a Kubernetes identity.
 
-With the person's own id token, where the API server trusts the issuer: then it knows him by itself. Elsewhere the
-console impersonates him, and only as far as its settings and its own rights go: groups that are listed and that his
-token proves, his own name where it is listed, else one name for all, with his login for the audit log. What belongs to
-Kubernetes itself (``system:``) is never impersonated.
+If the API server trusts the issuer, the console sends the user's ID token. Otherwise it impersonates the user, within
+its settings and its own permissions. It uses the listed groups that the token contains, and the user's name if that is
+listed. Other users share one name, and their login goes to the audit log. Names that start with ``system:`` are never
+impersonated.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd.ui.people import Person
 from pgherd.ui.sign_in.proof import EMAIL, Proof
 
 ANYBODY = "pgherd-person"
-"""The user that all are who are not listed by name. Rights are given to groups then."""
+"""Shared name of the users who are not listed individually. Their permissions come from groups."""
 GROUP = "authentication.k8s.io"
 VERSIONS = ("v1", "v1beta1")
 """Versions of SelfSubjectReview. Kubernetes 1.28 and newer serve the first, 1.27 at most the second."""
@@ -30,14 +30,14 @@ OF_KUBERNETES = "system:"
 
 @dataclass(frozen=True)
 class Impersonation:
-    """Who may be impersonated. ``claim`` of the id token is the person's login."""
+    """The users and groups that may be impersonated. ``claim`` names the ID token claim with the login."""
 
     users: frozenset[str] = frozenset()
     groups: frozenset[str] = frozenset()
     claim: str = EMAIL
 
     def __post_init__(self) -> None:
-        """Raises PgherdError for names that would give more than a person can have."""
+        """Raise PgherdError for names reserved by Kubernetes."""
         if forbidden := sorted(name for name in self.users | self.groups if name.startswith(OF_KUBERNETES)):
             raise PgherdError(f"{', '.join(forbidden)}: users and groups of Kubernetes itself are not impersonated")
 
@@ -48,14 +48,15 @@ class Impersonation:
         if login not in self.users and not groups:
             has = f"your groups ({', '.join(proof.groups)})" if proof.groups else "groups; your token has none"
             raise Forbidden(
-                f"{login}: this console knows none of {has}. Cure: who runs it lists one in impersonate.groups",
+                f"{login}: this console knows none of {has}. To fix: ask its administrator to add one to "
+                "impersonate.groups",
                 code=403,
             )
         return Identity(user=login if login in self.users else ANYBODY, groups=groups, login=login, writes=writes)
 
 
 class Identities:
-    """``kube`` is the console's own connection. ``writes`` false: nobody changes anything."""
+    """Resolves identities over the console's connection ``kube``. If ``writes`` is False, all are read-only."""
 
     def __init__(self, kube: Kube, impersonation: Impersonation, *, writes: bool = True) -> None:
         self._kube = kube
@@ -63,12 +64,12 @@ class Identities:
         self._writes = writes
 
     async def person(self, proof: Proof) -> Person:
-        """Raises Forbidden when the API server knows him neither way."""
+        """Identify a user. Raises Forbidden if neither their token nor impersonation can be used."""
         if name := await self._known(proof.token):
             return Person(name, Identity(token=proof.token, writes=self._writes), signed_in=True)
         if not (self._impersonation.users or self._impersonation.groups):
             raise Forbidden(
-                "the API server does not trust this issuer, or not for this client. Cure: configure it there "
+                "the API server does not trust this issuer or client. To fix: configure it there "
                 "(--oidc-issuer-url), or list groups that the console may impersonate",
                 code=403,
             )
@@ -76,7 +77,7 @@ class Identities:
         return Person(identity.login, identity, signed_in=True)
 
     async def program(self, token: Secret) -> Person:
-        """By a token of its own, as that of a ServiceAccount. Raises Forbidden when the API server does not know it."""
+        """Identify an API client, such as a ServiceAccount, by its token. Raises Forbidden if it is rejected."""
         name = await self._known(token)
         if not name:
             raise Forbidden("the API server does not accept this token", code=401)
@@ -99,6 +100,6 @@ class Identities:
             answer: dict[str, Any] = views.mapping.decode(body)
             return str(answer["status"]["userInfo"]["username"])
         raise PgherdError(
-            "the API server does not serve SelfSubjectReview, which the sign-in needs. Cure: use Kubernetes 1.28 or "
+            "the API server does not serve SelfSubjectReview, which the sign-in needs. To fix: use Kubernetes 1.28 or "
             f"newer, or start the API server of 1.27 with --runtime-config={GROUP}/v1beta1=true"
         )

@@ -1,8 +1,7 @@
-"""The issuer: authorization code with PKCE, by Authlib.
+"""The OpenID Connect authorization code flow with PKCE, using Authlib.
 
-Authlib checks state and nonce, and the token's signature with the issuer's keys. What it leaves open is decided here:
-the issuer is exactly the configured one, a token for another client is refused, and so is any algorithm by which
-somebody without the issuer's private key could sign.
+Authlib verifies the state, the nonce and the signature. This module also requires the exact configured issuer, this
+client as the audience, and an algorithm that needs the issuer's private key.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ LEEWAY = 10
 
 @dataclass(frozen=True)
 class Client:
-    """What the issuer knows this console as. ``authority``: a file with the certificates to trust; empty: the usual."""
+    """The console's client registration. ``authority`` is a CA file; empty means the default trust store."""
 
     issuer: str
     client_id: str
@@ -40,7 +39,7 @@ class Client:
 
 
 class Issuer:
-    """All methods raise Unreachable when it does not answer, and Forbidden when what it says proves nothing."""
+    """Client of the issuer. Methods raise Unreachable without a response, and Forbidden for an invalid one."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -55,23 +54,23 @@ class Issuer:
         )
 
     async def begin(self, request: Request, back: str) -> Response:
-        """To its page. What :meth:`finish` needs is left in ``request.session``."""
+        """Redirect to the issuer. Stores the state for :meth:`finish` in ``request.session``."""
         with self._told():
             await self._metadata()
             answer: Response = await self._app.authorize_redirect(request, back)
             return answer
 
     async def finish(self, request: Request) -> Proof:
-        """When the browser comes back."""
+        """Exchange the authorization code for a verified ID token."""
         with self._told():
             await self._metadata()
             answer = await self._app.authorize_access_token(request, claims_options=self._claims(), leeway=LEEWAY)
             if "userinfo" not in answer:
-                raise Forbidden("the issuer gave no id token. Cure: the scope openid", code=403)
+                raise Forbidden("the issuer returned no ID token. To fix: add the scope openid", code=403)
             return _proof(answer, answer["userinfo"])
 
     async def renew(self, proof: Proof) -> Proof | None:
-        """The next proof for the same person, without his doing. None: he has to come by again."""
+        """Refresh the ID token. Returns None if the user must sign in again."""
         if proof.refresh is None:
             return None
         with self._told():
@@ -91,7 +90,7 @@ class Issuer:
             return _proof({"refresh_token": proof.refresh.reveal(), **answer}, claims)
 
     async def farewell(self) -> str:
-        """The page where one signs out of the issuer itself; empty when it has none, or does not answer."""
+        """Return the issuer's sign-out URL, or an empty string if it has none or is unreachable."""
         try:
             with self._told():
                 page = (await self._metadata()).get("end_session_endpoint")
@@ -108,7 +107,7 @@ class Issuer:
         return metadata
 
     def _claims(self) -> dict[str, Any]:
-        """Besides those that every id token has to have."""
+        """Return the claim checks that are added to the standard ones."""
         return {
             "iss": {"essential": True, "value": self._client.issuer},
             "aud": {"essential": True, "value": self._client.client_id},

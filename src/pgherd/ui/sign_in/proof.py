@@ -1,4 +1,4 @@
-"""What an issuer has proved about a person."""
+"""A verified ID token and its claims."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ class Proof:
 
     @property
     def until(self) -> float:
-        """When it ends, in seconds since 1970."""
+        """Expiry as a Unix timestamp."""
         return float(self.claims["exp"])
 
     @property
     def groups(self) -> tuple[str, ...]:
-        """Some issuers write a single group as a text."""
+        """The user's groups. Some issuers send a single group as a string."""
         said = self.claims.get(GROUPS) or ()
         return (said,) if isinstance(said, str) else tuple(str(group) for group in said)
 
     def login(self, claim: str) -> str:
-        """The person's name for people. Raises Forbidden when the token does not say it, or it is not verified."""
+        """Return the login name. Raises Forbidden if the claim is missing or unverified."""
         name = self.claims.get(claim)
         if not isinstance(name, str) or not name:
-            raise Forbidden(f"the issuer does not tell your {claim}. Cure: another scope, or another claim", code=403)
+            raise Forbidden(f"your token has no {claim} claim. To fix: configure another scope or claim", code=403)
         if claim == EMAIL and self.claims.get("email_verified") is False:
             raise Forbidden("the issuer has not verified your email address", code=403)
         return name

@@ -1,4 +1,4 @@
-"""Who is signed in. All of it is in the memory of this process; a cookie is only a number that nobody can guess."""
+"""Sign-in sessions. They are kept in memory; the cookie holds only a random key."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pgherd.ui.people import Person
 from pgherd.ui.sign_in.proof import Proof
 
 LONGEST = 12 * 3600.0
-"""Seconds after which one signs in again, however often the proof was renewed."""
+"""Maximum session length in seconds, regardless of token renewals."""
 
 
 @dataclass
@@ -26,18 +26,18 @@ class Session:
 
     @property
     def proved(self) -> bool:
-        """What the issuer said still counts."""
+        """True until the token or the session expires."""
         return time.time() < min(self.proof.until, self.ends)
 
 
 class Sessions:
-    """By the value of the cookie."""
+    """All sessions, keyed by cookie value."""
 
     def __init__(self) -> None:
         self._sessions: dict[str, Session] = {}
 
     def open(self, proof: Proof, person: Person) -> str:
-        """The value of a new cookie. Sessions that ended long ago are forgotten."""
+        """Create a session and return its cookie value. Also removes expired sessions."""
         now = time.time()
         self._sessions = {key: session for key, session in self._sessions.items() if session.ends > now}
         key = secrets.token_urlsafe(32)
@@ -45,10 +45,10 @@ class Sessions:
         return key
 
     def find(self, key: str) -> Session | None:
-        """None also for one that has ended."""
+        """Return the session, or None if it is unknown or expired."""
         session = self._sessions.get(key)
         return session if session and session.ends > time.time() else None
 
     def close(self, key: str) -> None:
-        """At once, for all pages that are open."""
+        """End the session immediately, including its open pages."""
         self._sessions.pop(key, None)

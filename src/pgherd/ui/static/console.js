@@ -1,5 +1,5 @@
 "use strict";
-// What the browser adds to pages that work without it: the live mark, keys, times in the person's zone, copying.
+// Progressive enhancement: the live indicator, keyboard shortcuts, local times and copying.
 
 const live = document.getElementById("live");
 const main = document.getElementById("main");
@@ -13,7 +13,7 @@ if (zone && !document.cookie.includes(`pgherd-zone=${encodeURIComponent(zone)}`)
   }
 }
 
-// After a long silence a page is live again within seconds.
+// Reconnect within seconds, even after a long outage.
 if (window.htmx) htmx.config.sse = { reconnectMaxDelay: 5000 };
 
 let isLive = null;
@@ -22,7 +22,7 @@ function mark(now) {
   live.classList.toggle("on", isLive = now);
 }
 
-// htmx connects again when a stream breaks, and gives up when the very first request fails: then this tries again.
+// htmx reconnects a broken stream but gives up if the first request fails, so retry that case here.
 const stream = main.getAttribute("hx-sse:connect");
 let connected = false;
 document.addEventListener("htmx:sse:before:connection", () => { connected = true; });
@@ -36,7 +36,7 @@ document.addEventListener("htmx:sse:after:message", () => { mark(true); });
 document.addEventListener("htmx:sse:close", () => mark(false));
 document.addEventListener("htmx:sse:error", () => mark(false));
 
-// What somebody points at, or has the focus, stays where it is, whatever comes or goes above it.
+// Keep the hovered or focused element in place when the content above it changes.
 let held = null, place = 0;
 document.addEventListener("htmx:sse:before:message", () => {
   held = main.querySelector("tr:hover") || main.querySelector(":focus");
@@ -64,7 +64,7 @@ document.addEventListener("keydown", (event) => {
   going = event.key === "g";
 });
 
-// A second and a minute by the arrow keys in the field for a moment; Enter shows it.
+// Arrow keys shift the time field by a second or a minute; Enter submits it.
 document.addEventListener("keydown", (event) => {
   if (event.target.id !== "at" || !["ArrowUp", "ArrowDown"].includes(event.key)) return;
   event.preventDefault();
@@ -94,11 +94,11 @@ document.addEventListener("click", (event) => {
   }
 });
 
-// A password does not stay on the screen of somebody who went away.
+// Do not leave a password on an unattended screen.
 const secret = document.querySelector("[data-secret]");
 if (secret) setTimeout(() => { secret.textContent = "hidden again"; }, 60000);
 
-// Logs stay at their end while the box is ticked, and never grow without limit.
+// Scroll to the newest log line while "follow" is ticked, and limit the number of lines.
 const lines = document.getElementById("lines");
 if (lines) {
   const follow = document.getElementById("follow");

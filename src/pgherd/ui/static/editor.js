@@ -1,6 +1,6 @@
 "use strict";
-// The manifest with colours, line numbers and its faults at their lines, painted behind a text field that stays an
-// ordinary one. While somebody types, the server checks: its rules are the operator's.
+// The manifest editor. Highlighting, line numbers and errors are painted behind an ordinary textarea.
+// While the user types, the server validates the text with the operator's rules.
 
 const form = document.getElementById("editing");
 const text = document.getElementById("manifest");
@@ -120,7 +120,7 @@ text.addEventListener("input", changed);
 text.addEventListener("scroll", () => { paint.scrollLeft = text.scrollLeft; });
 text.addEventListener("keydown", (event) => {
   if (event.key !== "Enter" || event.isComposing) return;
-  // The next line begins below this one, deeper after a key without a value.
+  // Keep the indentation on a new line, and increase it after a key without a value.
   const line = text.value.slice(0, text.selectionStart).split("\n").pop();
   const indent = line.match(/^ */)[0] + (/:\s*$/.test(line) ? "  " : "");
   event.preventDefault();

@@ -73,7 +73,7 @@ class ReferenceApi:
     async def _answer(self, parts: Sequence[str]) -> Any:
         caches = self.clusters.controller.observer.caches
         if not caches.informers or not all(informer.synced.is_set() for informer in caches.informers):
-            raise PgherdError("the operator has just started and does not know all clusters yet; ask again")
+            raise PgherdError("the operator has just started and does not know all clusters yet; try again")
         match parts:
             case ["status"]:
                 return self._status()
@@ -149,13 +149,13 @@ class ReferenceApi:
             named = await self.clusters.controller.observer.named.read(self.start.namespace, config, backup=False)
             return configuration.whole(config, self.start, named.infrastructure_roles)
         if "Authorization" in request.headers:
-            raise Forbidden(f"the token is not that of {configuration.API_TOKEN}", code=401)
+            raise Forbidden(f"the token does not match {configuration.API_TOKEN}", code=401)
         return configuration.open_part(config)
 
     async def _ask_leader(self, request: BaseRequest) -> tuple[int, Any]:
         address = self.leadership.address()
         if RELAYED in request.headers or not address:
-            raise PgherdError("no operator leads at the moment, or nobody knows where it listens; ask again")
+            raise PgherdError("no operator is the leader, or its address is unknown; try again")
         answer = await http_get(address + request.path, {RELAYED: "1"})
         return answer.status, json.loads(answer.body)
 

@@ -163,7 +163,7 @@ def _process_name(resource: PostgresqlResource | None) -> str:
     for condition in read_status(resource).get("conditions") or ():
         if condition.get("type") == "Progressing" and condition.get("status") == "True" and condition.get("message"):
             return str(condition["message"])
-    return "looking at the cluster"
+    return "reconciling the cluster"
 
 
 def _event_type(resource: PostgresqlResource | None, waiting: Waiting[Key]) -> str:

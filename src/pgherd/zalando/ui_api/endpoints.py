@@ -1,7 +1,7 @@
-"""The endpoints themselves: each is asked and answered with the rights of the person.
+"""The endpoints, which all run with the user's permissions.
 
-Errors have the status that the API server gave, and say ``{"error": "…"}``; a missing object is 404 with ``{}``. Unlike
-in the reference, a write that was refused is never answered as if it had succeeded.
+Errors keep the API server's status and have the body ``{"error": "…"}``. A missing object is 404 with ``{}``. Unlike in
+the Zalando UI, a refused write is never reported as a success.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ LARGEST = 16 * 2**20
 
 
 async def answer(visit: Visit, asked: Asked) -> Response:
-    """As JSON, whatever comes of it."""
+    """Run an endpoint and return its result or error as JSON."""
     try:
         content = await asked(visit)
     except NotFound:
@@ -92,7 +92,7 @@ async def update(visit: Visit) -> Any:
 
 
 async def delete(visit: Visit) -> None:
-    """The operator's protection of clusters counts as ever: nobody has typed a name here."""
+    """Delete the resource. This endpoint has no confirmation, so deletion protection still applies."""
     await visit.kube.delete(POSTGRESQLS.at(*visit.key))
 
 
@@ -135,7 +135,7 @@ async def stored_backups(visit: Visit) -> Any:
     resource = await _stored(visit)
     metadata = resource["metadata"]
     if visit.request.path_params["uid"] != metadata["uid"]:
-        raise NotFound("the archive of a cluster that is gone is read by no pod", code=404)
+        raise NotFound("no pod can read the archive of a deleted cluster", code=404)
     session = visit.session_in(metadata["namespace"])
     content = await visit.console.archives.content(visit.person.key, session, metadata["name"])
     return [base_backup(backup) for backup in content.backups]
@@ -154,7 +154,7 @@ async def worker_logs(visit: Visit) -> Any:
 
 
 async def cluster_logs(visit: Visit) -> Any:
-    """What the operator says of a cluster that the person may see."""
+    """Return the operator's log for a cluster that the user may see."""
     metadata = (await _whole(visit, POSTGRESQLS))["metadata"]
     return await _operator(visit, f"/clusters/{metadata['namespace']}/{metadata['name']}/logs/")
 
@@ -200,12 +200,12 @@ async def _body(visit: Visit) -> Mapping[str, Any]:
     except ValueError:
         content = None
     if not isinstance(content, Mapping):
-        raise ManifestError("the request is no JSON object", ())
+        raise ManifestError("the request is not a JSON object", ())
     return content
 
 
 async def _stored(visit: Visit) -> Object:
-    """By its name alone, as these endpoints have it: the first that the person sees."""
+    """Return the first visible archived cluster with this name. These endpoints have no namespace."""
     name = visit.request.path_params["stored"]
     row: Row | None = next((row for row in await visit.rows() if row.name == name and row.archived), None)
     if row is None:
@@ -215,9 +215,9 @@ async def _stored(visit: Visit) -> Object:
 
 
 async def _of_all(visit: Visit, path: str) -> Any:
-    """What names or counts all clusters, for who may see all of them."""
+    """Query the operator for fleet-wide data, if the user may list all clusters."""
     if not (await visit.places()).everywhere:
-        raise Forbidden("this is shown to who may list postgresqls in all namespaces", code=403)
+        raise Forbidden("this needs the right to list postgresqls in all namespaces", code=403)
     return await _operator(visit, path)
 
 
@@ -232,11 +232,11 @@ async def _operator(visit: Visit, path: str) -> Any:
 
 
 async def _leader(visit: Visit) -> str:
-    """By the Lease in the operator's namespace, read with the person's right."""
+    """Read the leader's address from its Lease, with the user's permissions."""
     settings = await of_cluster(visit.session_in(visit.kube.namespace))
     namespace = settings.namespace or visit.kube.namespace
     states = await operators(Session(visit.kube, namespace))
     address = next((state.address for state in states if state.address), "")
     if not address:
-        raise PgherdError(f"no operator leads in namespace {namespace}. Cure: set OPERATOR_API_URL")
+        raise PgherdError(f"no operator is the leader in namespace {namespace}. To fix: set OPERATOR_API_URL")
     return address

@@ -1,4 +1,4 @@
-"""What the reference's UI says of itself at ``/config`` (spec deployment 1.3), from the same environment variables."""
+"""The Zalando UI's ``/config`` response, from the same environment variables (spec deployment 1.3)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ VISIBLE = ("users_visible", "databases_visible", "resources_visible", "odd_host_
 
 
 def ui_configuration(environment: Mapping[str, str], namespaces: Iterable[str], *, writes: bool) -> dict[str, Any]:
-    """For one person. Raises PgherdError for a variable that cannot be read."""
+    """Build the response for one user. Raises PgherdError for an invalid variable."""
     chosen = _json(environment, "OPERATOR_UI_CONFIG", {})
     return {
         "docs_link": "/docs/",
@@ -47,7 +47,7 @@ def ui_configuration(environment: Mapping[str, str], namespaces: Iterable[str], 
 
 
 def teams(environment: Mapping[str, str], of_clusters: Iterable[str]) -> list[str]:
-    """Those of TEAMS, else those of the clusters that the person sees."""
+    """Return the teams in TEAMS, or else those of the visible clusters."""
     return list(_json(environment, "TEAMS", [])) or sorted({team for team in of_clusters if team})
 
 
@@ -59,7 +59,7 @@ def _json(environment: Mapping[str, str], name: str, usual: Any) -> Any:
     if value is None:
         return usual
     if not isinstance(value, type(usual)):
-        raise PgherdError(f"{name}: is no JSON {'list' if usual == [] else 'object'}. Cure: mend the variable")
+        raise PgherdError(f"{name}: is not a JSON {'list' if usual == [] else 'object'}. To fix: correct the variable")
     return value
 
 
@@ -67,4 +67,4 @@ def _number(environment: Mapping[str, str], name: str, usual: float) -> float:
     try:
         return float(environment.get(name) or usual)
     except ValueError:
-        raise PgherdError(f"{name}: {environment[name]} is no number. Cure: mend the variable") from None
+        raise PgherdError(f"{name}: {environment[name]} is not a number. To fix: correct the variable") from None

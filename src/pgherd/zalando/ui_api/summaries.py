@@ -15,11 +15,11 @@ LOAD_BALANCERS = (
 )
 USUAL_IOPS, USUAL_THROUGHPUT = 3000, 125
 SEGMENT = 16 * 2**20
-"""Bytes of a WAL file, as the reference reckons."""
+"""WAL segment size in bytes that the Zalando UI assumes."""
 
 
 def summary(resource: Object) -> dict[str, Any]:
-    """A line of its list (spec deployment 1.4). What the manifest does not say is empty."""
+    """Build one entry of the cluster list (spec deployment 1.4). Unset fields are empty."""
     metadata, spec = resource["metadata"], resource.get("spec") or {}
     place = f"{metadata['namespace']}/{metadata['name']}"
     return {
@@ -44,7 +44,7 @@ def summary(resource: Object) -> dict[str, Any]:
 
 
 def base_backup(backup: Mapping[str, Any]) -> dict[str, Any]:
-    """Of what ``pgarchive list --json`` says (spec deployment 1.7)."""
+    """Convert an entry of ``pgarchive list --json`` (spec deployment 1.7)."""
     start, stop = (_position(str(backup[key])) for key in ("startLsn", "finishLsn"))
     timeline = int(backup["timeline"])
     return {

@@ -1,7 +1,6 @@
-"""What a partial update of the reference's UI changes in a manifest (spec deployment 1.4). Pure.
+"""Converts a partial update of the Zalando UI to a merge patch (spec deployment 1.4). Pure.
 
-It means what it says there, without the damage (spec deployment 1.10): fields beside those that are named stay, and a
-switch that is not mentioned stays as it is.
+Unlike in that UI, fields and switches that the update does not mention are preserved (spec deployment 1.10).
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ CHECKS: Mapping[str, tuple[Callable[[Any], bool], str]] = {
     "databases": (lambda value: isinstance(value, Mapping), "write names with their owners"),
     "volume.size": (
         lambda value: isinstance(value, str) and re.fullmatch(r"[1-9][0-9]{0,3}Gi", value) is not None,
-        "write a size as 10Gi",
+        "write a size such as 10Gi",
     ),
 }
 
@@ -73,9 +72,9 @@ def _values(wanted: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
 
 
 def check_name(metadata: Mapping[str, Any]) -> None:
-    """Of a new cluster. Raises ManifestError."""
+    """Validate a new cluster's name and namespace. Raises ManifestError."""
     if not NAME.fullmatch(str(metadata.get("name") or "")):
-        cure = "write at least three small letters, digits or dashes, as acid-shop"
+        cure = "use at least three lowercase letters, digits or dashes, such as acid-shop"
         raise ManifestError("the cluster", [Fault("metadata.name", "cannot be used", cure, str(metadata.get("name")))])
     if not metadata.get("namespace"):
         raise ManifestError("the cluster", [Fault("metadata.namespace", "is missing", "name one")])
