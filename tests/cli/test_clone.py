@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from cli.servers import ROOT, Server
 from pgherd.cli.application import app
-from pgherd.client.recovery.temporary_clone import look_at
+from pgherd.client.recovery.temporary_clone import clone_manifest
 from pgherd.kube.resources import POSTGRESQLS
 
 NAME = "acid-minimal-cluster"
@@ -22,7 +22,7 @@ async def create_cluster(server: Server) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"
     source, now = await server.kube.create(POSTGRESQLS.whole(), manifest), datetime.now(UTC)
-    await server.kube.create(POSTGRESQLS, look_at(source, now, f"{NAME}-look", now + timedelta(minutes=1)))
+    await server.kube.create(POSTGRESQLS, clone_manifest(source, now, f"{NAME}-look", now + timedelta(minutes=1)))
 
 
 def test_help_lists_only_the_new_names() -> None:

@@ -10,7 +10,7 @@ import pytest
 from cli.servers import Server
 from pgherd.cli.logs import choose
 from pgherd.client.session import Session
-from pgherd.client.views.members import look, readable
+from pgherd.client.views.members import read_members, readable
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import PODS, STATEFUL_SETS
@@ -48,7 +48,7 @@ async def test_roles_lags_and_the_superuser_need_no_configuration(server: Server
     await make_pod(server, "acid-a-0", replica | {"xlog_location": 4500, "pending_restart": True})
     await make_pod(server, "acid-a-1", leader)
     await make_pod(server, "acid-a-pooler-xyz", {}, LABELS)
-    members = await look(Session(server.kube, "default"), "acid-a")
+    members = await read_members(Session(server.kube, "default"), "acid-a")
     assert isinstance(members.view, Unknown)
     assert members.superuser == "admin"
     first, second = members.rows
@@ -66,12 +66,12 @@ async def test_roles_lags_and_the_superuser_need_no_configuration(server: Server
 
 async def test_unreported_values_stay_unknown(server: Server) -> None:
     session = Session(server.kube, "default")
-    assert (await look(session, "acid-a")).rows == ()
+    assert (await read_members(session, "acid-a")).rows == ()
     await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))
     await make_pod(server, "acid-a-0", {"role": "replica", "state": "running", "xlog_location": 4500})
-    (only,) = (await look(session, "acid-a")).rows
+    (only,) = (await read_members(session, "acid-a")).rows
     assert only.lag is None, "without a leader there is nothing to lag behind"
-    assert (await look(session, "acid-a")).leader is None
+    assert (await read_members(session, "acid-a")).leader is None
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from pgherd.cli.now import run_pending
 from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.output import Format
 from pgherd.cli.plan import PlanOptions, preview, show
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import (
     NAMESPACES,
@@ -71,7 +71,7 @@ async def test_a_change_of_what_exists_is_shown_field_by_field(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     await make_cluster(server)
-    ahead = (await look_ahead(await _session(server), NAME, "")).planned
+    ahead = (await preview_cluster(await _session(server), NAME, "")).planned
     for step in ahead.plan.steps:
         manifest = getattr(step, "manifest", {})
         if manifest.get("kind") == "Service" and manifest["metadata"]["name"] == NAME:
@@ -111,7 +111,7 @@ async def test_the_next_apply_is_another_change(server: Server) -> None:
 
 async def test_no_password_is_shown(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     await make_cluster(server)
-    result = await look_ahead(await _session(server), NAME, "")
+    result = await preview_cluster(await _session(server), NAME, "")
     assert result.planned.context is not None
     passwords = [one.password.reveal() for one in result.planned.context.credentials.values()]
     assert len(passwords) == 4
@@ -126,17 +126,17 @@ async def test_the_configuration_is_found_or_must_be_named(server: Server) -> No
     await make_cluster(server)
     session = await _session(server)
     await make_configuration(server, "first", docker_image="one:1")
-    result = await look_ahead(session, NAME, "")
+    result = await preview_cluster(session, NAME, "")
     assert result.configuration == "OperatorConfiguration default/first"
     assert result.planned.context is not None
     assert result.planned.context.config.docker_image == "one:1"
     await server.kube.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}})
     await make_configuration(server, "another-operators", "other", docker_image="other:1")
-    assert (await look_ahead(session, NAME, "")).configuration == "OperatorConfiguration default/first"
+    assert (await preview_cluster(session, NAME, "")).configuration == "OperatorConfiguration default/first"
     await make_configuration(server, "second", docker_image="two:2")
     with pytest.raises(PgherdError, match=r"default/first, default/second.*--configuration"):
-        await look_ahead(session, NAME, "")
-    result = await look_ahead(session, NAME, "default/second")
+        await preview_cluster(session, NAME, "")
+    result = await preview_cluster(session, NAME, "default/second")
     assert result.planned.context is not None
     assert result.planned.context.config.docker_image == "two:2"
 

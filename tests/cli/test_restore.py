@@ -11,8 +11,8 @@ from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, as_windows
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
-from pgherd.client.recovery.restore import at_moment, require, with_archived_version, without_blamed
-from pgherd.client.recovery.temporary_clone import RestoreCost, look_at, restore_cost
+from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, without_blamed
+from pgherd.client.recovery.temporary_clone import RestoreCost, clone_manifest, restore_cost
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import UNTIL
@@ -37,7 +37,7 @@ SOURCE = {
 
 def test_the_past_is_a_small_cluster_of_its_own() -> None:
     """Clients of the living one do not come to it: it has none of its ways in."""
-    assert at_moment(SOURCE, MOMENT, "acid-shop-then") == {
+    assert restore_manifest(SOURCE, MOMENT, "acid-shop-then") == {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
         "metadata": {"name": "acid-shop-then", "namespace": "prod"},
@@ -139,7 +139,7 @@ def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs
         "sidecars": [{"name": "metrics"}],
     }
     source = {**SOURCE, "spec": {**SOURCE["spec"], **busy}}  # type: ignore[dict-item]
-    clone = look_at(source, MOMENT, "acid-shop-look", MOMENT)
+    clone = clone_manifest(source, MOMENT, "acid-shop-look", MOMENT)
     assert clone["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z"}
     assert clone["spec"] == {
         "teamId": "acid",

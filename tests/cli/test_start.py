@@ -24,7 +24,7 @@ from pgherd.cli import config as config_
 from pgherd.cli.output import Format
 from pgherd.client.operator_start import start_of
 from pgherd.client.settings import of_cluster
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import ManifestError
@@ -262,8 +262,8 @@ async def test_a_plan_counts_the_start_of_the_operator_that_handles_the_cluster(
         metadata = {"name": name, "namespace": "default", "annotations": marks}
         await kube.create(POSTGRESQLS, {**manifest, "metadata": metadata})
     async with server.invocation.session() as session:
-        green = await look_ahead(session, "acid-green", "")
-        blue = await look_ahead(session, "acid-blue", "")
+        green = await preview_cluster(session, "acid-green", "")
+        blue = await preview_cluster(session, "acid-blue", "")
     assert green.configuration.endswith("overridden by Pod/green-0")
     assert blue.configuration.endswith("overridden by Pod/blue-0")
 

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 from desired.contexts import manifest
 from pgherd.api.manifest.spec import PostgresqlSpec
-from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, look_at
+from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, clone_manifest
 
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
 
@@ -18,7 +18,7 @@ def test_every_field_is_copied_that_is_not_left_behind_on_purpose() -> None:
         init_containers=[{"name": "a", "image": "b"}],
         aFieldOfTomorrow=1,
     )
-    spec = look_at(source, NOW, "acid-demo-look", NOW)["spec"]
+    spec = clone_manifest(source, NOW, "acid-demo-look", NOW)["spec"]
     assert {"tolerations", "init_containers", "aFieldOfTomorrow", "volume", "clone"} <= spec.keys()
     assert "users" not in spec
 

@@ -81,13 +81,13 @@ async def test_what_was_lost_comes_back_and_what_lives_stays(archived: Platform)
     assert refused.returncode == 1
     assert "is the nearest restorable time" in refused.stderr
     at = (moment + timedelta(seconds=1)).isoformat()
-    assert "--ttl 4h" in done(archived, "look", living.name, "--at", at)
+    assert "--ttl 4h" in done(archived, "clone", living.name, "--at", at)
     look = Cluster(archived.api, f"{living.name}-look")
     assert look.ask("SELECT sum(amount) FROM price") == 3
     assert look.ask("SHOW transaction_read_only") == "on"
     assert look.ask("SHOW archive_command") == "/bin/true"
 
-    back = ("bring-back", living.name, "--yes")
+    back = ("recover", living.name, "--yes")
     said = done(archived, *back, "--table", "customer")
     assert "public.customer is in" in said
     place = f"-n {archived.api.namespace} --kubeconfig {archived.kubeconfig}"

@@ -44,7 +44,7 @@ def test_a_server_becomes_a_cluster(shared: Platform, new_cluster: Callable[[], 
         cluster.create(numberOfInstances=1, standby=standby, users={}, databases={})
         cluster.wait_settled(members=1)
         eventually(lambda: cluster.ask("SELECT count(*) FROM customer") == 1000, "everything is copied")
-    assert "takes writes" in command(shared, "promote", cluster.name)
+    assert "accepts writes" in command(shared, "promote", cluster.name)
     with cluster.connect() as session:
         session.execute("INSERT INTO customer VALUES (1001)")
     cluster.change(numberOfInstances=2)

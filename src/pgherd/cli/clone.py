@@ -21,10 +21,17 @@ from pgherd.client.recovery.archive import archive_content
 from pgherd.client.recovery.expiry import clone_time, describe_clone
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require, with_archived_version
-from pgherd.client.recovery.temporary_clone import READ_ONLY, USUAL, RestoreCost, look_at, restore_cost, usual_name
+from pgherd.client.recovery.temporary_clone import (
+    DEFAULT_TTL,
+    READ_ONLY,
+    RestoreCost,
+    clone_manifest,
+    default_clone_name,
+    restore_cost,
+)
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
-from pgherd.client.views.members import look, readable
+from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.temporary_clone import UNTIL
@@ -48,7 +55,7 @@ class CloneOptions:
 async def clone(invocation: Invocation, name: str, options: CloneOptions) -> None:
     """Create the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
     until = datetime.now(UTC) + _parse_ttl(options.ttl)
-    new = options.name or usual_name(name)
+    new = options.name or default_clone_name(name)
     async with invocation.session() as session:
         present = await session.kube.find(POSTGRESQLS.whole().at(session.namespace, new))
         if not options.at:
@@ -58,7 +65,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         source = await find(session, name)
         require(timestamp, await restorable_with(session, name, timestamp))
         content = await archive_content(session, name)
-        manifest = look_at(with_archived_version(source, content), timestamp, new, until)
+        manifest = clone_manifest(with_archived_version(source, content), timestamp, new, until)
         _preview(manifest, restore_cost(content, timestamp))
         if options.dry_run:
             output.data(manifest, Format.YAML)
@@ -76,7 +83,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
 def _parse_ttl(text: str) -> timedelta:
     """Parse the clone's lifetime. Raises PgherdError unless it is a positive duration."""
     try:
-        length = parse_duration(text) if text else USUAL
+        length = parse_duration(text) if text else DEFAULT_TTL
     except ValueError as error:
         raise PgherdError(f"--ttl: {error}") from None
     if length <= timedelta():
@@ -121,7 +128,7 @@ def _span(length: timedelta) -> str:
 async def _is_read_only(session: Session, name: str) -> bool:
     """True if the server accepts connections and its sessions are read-only."""
     try:
-        members = await look(session, name)
+        members = await read_members(session, name)
         if members.leader is None:
             return False
         return await rows(session, members.leader.name, members.superuser, f"SHOW {READ_ONLY}") == ["on"]
@@ -135,5 +142,5 @@ def _guide(name: str, manifest: Object) -> None:
     new = manifest["metadata"]["name"]
     output.say(f"{new} {describe_clone(manifest)}")
     output.say(f"connect  pgherd psql {new}")
-    output.say(f"extend   pgherd clone {name}{'' if new == usual_name(name) else f' --as {new}'} --ttl 4h")
+    output.say(f"extend   pgherd clone {name}{'' if new == default_clone_name(name) else f' --as {new}'} --ttl 4h")
     output.say(f"delete   pgherd delete {new}")

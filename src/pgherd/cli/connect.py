@@ -15,7 +15,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
 from pgherd.client.credentials import connection_strings
 from pgherd.client.session import Session
-from pgherd.client.views.members import Members, look
+from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.kube.port_forward import forward
@@ -40,7 +40,7 @@ class ConnectOptions:
 async def connect(invocation: Invocation, name: str, options: ConnectOptions) -> None:
     """Print the settings; with a tunnel, serve until the command is interrupted."""
     async with invocation.session() as session:
-        members = await look(session, name)
+        members = await read_members(session, name)
         await _target(session, name, members, options.replica)
         service = await session.kube.get(
             SERVICES.whole().at(session.namespace, f"{name}-repl" if options.replica else name)
@@ -61,7 +61,7 @@ async def _serve(
 ) -> None:
     """Forward one client. An error closes its connection but not the tunnel."""
     try:
-        pod = await _target(session, name, await look(session, name, ask_patroni=False), replica)
+        pod = await _target(session, name, await read_members(session, name, ask_patroni=False), replica)
         await forward(session.kube, PODS.at(session.namespace, pod), PORT, reader, writer)
     except (PgherdError, ConnectionError) as error:
         output.note(f"a connection ended: {error}", style="yellow")

@@ -11,9 +11,9 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import Session
-from pgherd.client.views.members import look, pods_of, server_version
+from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
@@ -40,7 +40,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             return
         if not options.yes:
             confirm(await _question(session, name), yes=False)
-        labels = (await look(session, name, ask_patroni=False)).labels
+        labels = (await read_members(session, name, ask_patroni=False)).labels
         archive = await _archive(session, name, resource)
         only = Preconditions(uid=resource["metadata"]["uid"])
         await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
@@ -56,14 +56,14 @@ async def _archive(session: Session, name: str, resource: Object) -> str:
     """Instructions for restoring the cluster, whose UID disappears with it. Empty if there is no archive."""
     if "Archiving" not in conditions_of(resource):
         return ""
-    version = await server_version(await look(session, name)) or resource["spec"]["postgresql"]["version"]
+    version = await server_version(await read_members(session, name)) or resource["spec"]["postgresql"]["version"]
     uid, now = resource["metadata"]["uid"], datetime.now(UTC)
     clone = f'{{cluster: {name}, uid: {uid}, timestamp: "{now:%Y-%m-%dT%H:%M:%S+00:00}"}}'
     return f"the archive is kept. To restore it, create a PostgreSQL {version} cluster with spec.clone: {clone}"
 
 
 async def _question(session: Session, name: str) -> str:
-    members = await look(session, name)
+    members = await read_members(session, name)
     cluster = f"postgresql {session.namespace}/{name} on {session.server}"
     try:
         data = (await _outlook(session, name)).data
@@ -74,7 +74,7 @@ async def _question(session: Session, name: str) -> str:
 
 
 async def _outlook(session: Session, name: str) -> DeletionPreview:
-    ahead = await look_ahead(session, name, "")
+    ahead = await preview_cluster(session, name, "")
     return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
-
 import typer
 
 from pgherd.cli import output
@@ -28,14 +26,14 @@ async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: 
             if number:
                 output.say()
             output.say(where, style="bold")
-            rows = [[check.title, str(check.state), check.result, check.cure] for check in checks]
+            rows = [[check.title, str(check.state), check.result, check.fix] for check in checks]
             output.table(["CHECK", "STATE", "FOUND", "TO FIX"], rows)
     if any(check.state is CheckState.MISSING for checks in sections.values() for check in checks):
         raise typer.Exit(1)
 
 
 def _plain(check: Check) -> dict[str, str]:
-    return {key: str(value) for key, value in asdict(check).items()}
+    return {"title": check.title, "state": str(check.state), "result": check.result, "cure": check.fix}
 
 
 def _machine() -> list[Check]:

@@ -90,10 +90,10 @@ async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
 
 async def _held_back(invocation: Invocation, name: str) -> list[str]:
     """Plan now, and describe each change that is rejected, blocked or waiting."""
-    from pgherd.client.views.preview import look_ahead
+    from pgherd.client.views.preview import preview_cluster
 
     async with invocation.session() as session:
-        result = await look_ahead(session, name, "")
+        result = await preview_cluster(session, name, "")
     plan, manifest = result.planned.plan, result.planned.observed.manifest
     if isinstance(manifest, ManifestError):
         return [f"manifest rejected: {fault}" for fault in manifest.faults]

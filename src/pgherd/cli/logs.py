@@ -13,7 +13,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import harmless, note
 from pgherd.client.session import Session
 from pgherd.client.views.log_lines import SCRUBBER, LogLine, follow, last_lines, merge, sources
-from pgherd.client.views.members import CONTAINER, Members, look
+from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError
 from pgherd.kube.client import LogOptions
@@ -28,7 +28,7 @@ LAST = 200
 async def show(invocation: Invocation, name: str, member: str, options: LogOptions) -> None:
     """Print the lines as they come."""
     async with invocation.session() as session:
-        pod = choose(await look(session, name), member)
+        pod = choose(await read_members(session, name), member)
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
@@ -40,7 +40,7 @@ async def show(invocation: Invocation, name: str, member: str, options: LogOptio
 async def show_postgres(invocation: Invocation, name: str, member: str, tail: int | None) -> None:
     """Print the end of PostgreSQL's own log. Raises PgherdError if the member's container does not run."""
     async with invocation.session() as session:
-        pod = choose(await look(session, name), member)
+        pod = choose(await read_members(session, name), member)
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")

@@ -8,7 +8,7 @@ from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.psql import primary
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
-from pgherd.client.views.members import look, readable
+from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
@@ -26,7 +26,7 @@ async def move(invocation: Invocation, name: str, request: OperationRequest) -> 
 
 async def _require_disk_space(session: Session, name: str) -> None:
     size: str = (await find(session, name))["spec"]["volume"]["size"]
-    members = await look(session, name)
+    members = await read_members(session, name)
     (used,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
     if int(used) * MIN_SIZE_FACTOR > parse(size):
         raise PgherdError(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import say
 from pgherd.cli.plan import PlanOptions, show_one
-from pgherd.client.operations.requests import go_on
+from pgherd.client.operations.requests import open_window
 from pgherd.client.views.overview import find
 
 
@@ -18,5 +18,5 @@ async def run_pending(invocation: Invocation, name: str, *, yes: bool, dry_run: 
             return
         if facts["impacts"]:
             confirm(f"Run these steps now in {session.namespace}/{name} on {session.server}?", yes=yes)
-        until = await go_on(session, resource)
+        until = await open_window(session, resource)
     say(f"postgresqls.acid.zalan.do/{name}: maintenance windows are ignored until {until}")

@@ -16,7 +16,7 @@ from pgherd.cli.polling import on_interrupt
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
 from pgherd.client.session import Session
-from pgherd.client.views.members import Members, look, readable
+from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
@@ -67,7 +67,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
     """Request the operation and wait for it. Raises PgherdError with the reason if it fails."""
     async with invocation.session() as session:
         await find(session, name)
-        members = await look(session, name)
+        members = await read_members(session, name)
         to = members.find(request.to).name if request.to else ""
         member = members.find(request.member).name if request.member else ""
         part = f"member {member} of" if member else f"role {request.role} of" if request.role else ""
@@ -76,7 +76,9 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         if request.action in ENDS_SESSIONS and not request.yes:
             for sentence in await long_transactions(session, members):
                 output.note(sentence, style="yellow")
-        manifest = requests.wish(session, name, request.action, {"to": to, "member": member, "role": request.role})
+        manifest = requests.operation_manifest(
+            session, name, request.action, {"to": to, "member": member, "role": request.role}
+        )
         if request.dry_run:
             is_possible = await _preview(session, name, manifest)
             if request.action == "Failover" and is_possible:
@@ -94,10 +96,10 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
 
 async def _preview(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
     """Print the operation's steps without requesting it. Returns False if it would do nothing."""
-    from pgherd.client.views.preview import Supposition, look_ahead
+    from pgherd.client.views.preview import Scenario, preview_cluster
 
     operation = requests.as_operation(manifest)
-    ahead = (await look_ahead(session, name, "", Supposition(operation=operation))).forecast
+    ahead = (await preview_cluster(session, name, "", Scenario(operation=operation))).forecast
     written = f"{POSTGRES_OPERATIONS.kind}/{operation.metadata.name}"
     does_something = False
     for step in (item.step for item in ahead.steps):

@@ -6,7 +6,7 @@ import sys
 
 from pgherd.cli.invocation import Invocation
 from pgherd.client.credentials import credentials
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
@@ -14,7 +14,7 @@ from pgherd.errors import PgherdError
 async def show(invocation: Invocation, name: str, user: str) -> None:
     """Print the password on standard output only."""
     async with invocation.session() as session:
-        members = await look(session, name)
+        members = await read_members(session, name)
         if not members.labels:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no members or roles yet")

@@ -15,7 +15,7 @@ from pgherd.client.manifests.apply import as_written
 from pgherd.client.manifests.files import postgresqls
 from pgherd.client.manifests.findings import findings
 from pgherd.client.session import Session
-from pgherd.client.views.preview import LookAhead, Supposition, look_ahead
+from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import KubernetesError, ManifestError, PgherdError
 from pgherd.facts.differences import differences
 from pgherd.forecast.durations import in_words
@@ -48,12 +48,12 @@ async def show_one(
     session: Session, name: str, options: PlanOptions, patch: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
     """Print what the operator would do now, or after a merge patch of the manifest, and return it as plain data."""
-    return await show_scenario(session, name, options, Supposition(now=options.now, patch=patch))
+    return await show_scenario(session, name, options, Scenario(now=options.now, patch=patch))
 
 
-async def show_scenario(session: Session, name: str, options: PlanOptions, scenario: Supposition) -> dict[str, Any]:
+async def show_scenario(session: Session, name: str, options: PlanOptions, scenario: Scenario) -> dict[str, Any]:
     """Print what the operator would do after the action that is ``scenario``, and return it as plain data."""
-    result = await look_ahead(session, name, options.configuration, scenario)
+    result = await preview_cluster(session, name, options.configuration, scenario)
     facts = await facts_of(session, result, options)
     _show(facts, options)
     return facts
@@ -81,8 +81,8 @@ async def preview(invocation: Invocation, name: str, files: Sequence[str], optio
 
 async def preview_one(session: Session, manifest: Mapping[str, Any], options: PlanOptions) -> dict[str, Any]:
     """Print the forecast for one manifest in the session's namespace, and return it as plain data."""
-    result = await look_ahead(
-        session, manifest["metadata"]["name"], options.configuration, Supposition(manifest=manifest, now=options.now)
+    result = await preview_cluster(
+        session, manifest["metadata"]["name"], options.configuration, Scenario(manifest=manifest, now=options.now)
     )
     facts = await facts_of(session, result, options)
     _show(facts, options)
@@ -110,7 +110,7 @@ def _show(facts: dict[str, Any], options: PlanOptions) -> None:
         _print(facts, options)
 
 
-async def facts_of(session: Session, result: LookAhead, options: PlanOptions) -> dict[str, Any]:
+async def facts_of(session: Session, result: ClusterPreview, options: PlanOptions) -> dict[str, Any]:
     """The forecast as plain data. ``pass`` numbers the operator's passes. At most one step per pass affects clients."""
     detailed = options.reasons or options.form.for_programs
     plan, ahead = result.planned.plan, result.forecast
@@ -175,7 +175,7 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"
 
 
-def _faults(result: LookAhead, plan: Plan) -> list[str]:
+def _faults(result: ClusterPreview, plan: Plan) -> list[str]:
     manifest = result.planned.observed.manifest
     errors = [*([manifest] if isinstance(manifest, ManifestError) else []), *plan.faults]
     return list(dict.fromkeys(str(fault) for error in errors for fault in error.faults))

@@ -74,9 +74,9 @@ async def show(invocation: Invocation, change: ConfigurationChange, form: Format
 
 async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> list[dict[str, str]]:
     """All steps that the operator would take for one running cluster."""
-    from pgherd.client.views.preview import Supposition, look_ahead
+    from pgherd.client.views.preview import Scenario, preview_cluster
 
-    ahead = await look_ahead(session, change.name, change.configuration, Supposition(config=new.config))
+    ahead = await preview_cluster(session, change.name, change.configuration, Scenario(config=new.config))
     steps = (forecast.step for forecast in ahead.forecast.changes)
     return [{"step": step.describe(), "impact": str(step.impact), "reason": step.reason} for step in steps]
 

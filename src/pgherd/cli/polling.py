@@ -13,7 +13,7 @@ from typing import TypeVar
 from pgherd.cli.output import note
 from pgherd.client.objects import conditions_of
 from pgherd.client.session import Session
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 
@@ -50,7 +50,7 @@ async def report_until(session: Session, cluster: str, reached: Callable[[], Awa
             if await reached():
                 return
             message = conditions_of(await find(session, cluster)).get("Progressing", {}).get("message")
-            members = (await look(session, cluster, ask_patroni=False)).rows
+            members = (await read_members(session, cluster, ask_patroni=False)).rows
             present = {str(message or ""), *(f"{row.name}: {row.copying}" for row in members if row.copying)} - {""}
         for line in sorted(present - said):
             note(f"  {line}")

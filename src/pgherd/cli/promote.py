@@ -15,7 +15,7 @@ from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError
 from pgherd.kube.resources import POSTGRESQLS
@@ -90,14 +90,14 @@ async def _set_source(session: Session, name: str, source: str | None) -> None:
 
 
 async def _operate(session: Session, name: str, action: str) -> None:
-    await follow(session, await requests.request(session, name, requests.wish(session, name, action, {})))
+    await follow(session, await requests.request(session, name, requests.operation_manifest(session, name, action, {})))
 
 
 async def _wait(session: Session, name: str, in_recovery: str, what: str) -> None:
     """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``."""
 
     async def reached() -> bool:
-        members = await look(session, name)
+        members = await read_members(session, name)
         if not members.leader or await _is_in_recovery(session, members.leader.name, members.superuser) != in_recovery:
             return False
         output.say(f"{members.leader.name} {what}")

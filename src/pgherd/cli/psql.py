@@ -11,7 +11,7 @@ from pathlib import Path
 from pgherd.cli.invocation import Invocation
 from pgherd.client.queries import application_name, ending
 from pgherd.client.session import Session
-from pgherd.client.views.members import CONTAINER, Members, look
+from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.kube.execute import Command, attended, execute
@@ -89,7 +89,7 @@ def _read(file: str) -> bytes:
 async def run(invocation: Invocation, name: str, call: Psql) -> int:
     """Run psql in the primary's pod. Returns its exit code."""
     async with invocation.session() as session:
-        members = await look(session, name)
+        members = await read_members(session, name)
         leader = await primary(session, name, members)
         pod = PODS.at(session.namespace, leader)
         label = application_name()

@@ -11,7 +11,7 @@ from pgherd.client.objects import Object
 from pgherd.client.recovery.expiry import clone_time, local_time
 from pgherd.client.recovery.lost_database import find_database, recover_database
 from pgherd.client.recovery.lost_table import find_table, recover_table
-from pgherd.client.recovery.temporary_clone import usual_name
+from pgherd.client.recovery.temporary_clone import default_clone_name
 from pgherd.client.recovery.transfer import Server, server
 from pgherd.client.session import Session
 from pgherd.client.views.members import readable
@@ -37,7 +37,7 @@ async def recover(invocation: Invocation, name: str, options: RecoverOptions) ->
     """Describe the copy, ask for confirmation, and run it."""
     async with invocation.session() as session:
         await find(session, name)
-        clone = await find(session, options.clone or usual_name(name))
+        clone = await find(session, options.clone or default_clone_name(name))
         clone_time(clone)
         if (source := clone["spec"]["clone"]["cluster"]) != name:
             raise PgherdError(f"{clone['metadata']['name']} is a clone of {source}, not of {name}")

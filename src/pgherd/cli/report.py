@@ -31,7 +31,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import Settings, of_cluster
 from pgherd.client.views.log_lines import sources
 from pgherd.client.views.overview import find, overview
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import HIDDEN, Scrubber, hidden_texts, redacted
@@ -100,7 +100,7 @@ async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> 
 
     async def plan() -> str:
         options = PlanOptions(reasons=True)
-        return _json(await facts_of(session, await look_ahead(session, name, ""), options))
+        return _json(await facts_of(session, await preview_cluster(session, name, ""), options))
 
     async def history() -> str:
         return _json(msgspec.to_builtins(await read_history(session.kube, Key(session.namespace, name))))

@@ -18,10 +18,10 @@ from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.objects import Object
 from pgherd.client.recovery.archive import archive_content
 from pgherd.client.recovery.newest_wal import restorable_with
-from pgherd.client.recovery.restore import at_moment, require, with_archived_version, without_blamed
+from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, without_blamed
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
@@ -41,7 +41,7 @@ class Restore:
 async def startable(session: Session, source: Object) -> tuple[Object, Sequence[str]]:
     """Drop and report parameters that keep PostgreSQL from starting. Returns the manifest and their names."""
     name = source["metadata"]["name"]
-    rows = (await look(session, name)).rows
+    rows = (await read_members(session, name)).rows
     reason = "" if any(row.healthy for row in rows) else "; ".join(row.trouble for row in rows)
     usable, left_out = without_blamed(source, reason)
     for parameter in left_out:
@@ -57,7 +57,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         require(timestamp, await restorable_with(session, name, timestamp))
         content = await archive_content(session, name)
         usable, _ = await startable(session, source)
-        manifest = at_moment(
+        manifest = restore_manifest(
             with_archived_version(usable, content), timestamp, options.name or name_of_copy(name, "-then")
         )
         if options.dry_run:

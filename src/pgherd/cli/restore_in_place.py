@@ -15,7 +15,7 @@ from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -30,7 +30,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
         source = await find(session, name)
         require(timestamp, await restorable_with(session, name, timestamp))
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}
-        check = requests.wish(session, name, "Restore", {**arguments, "check": "true"})
+        check = requests.operation_manifest(session, name, "Restore", {**arguments, "check": "true"})
         await follow(session, await requests.request(session, name, check))
         _, left_out = await startable(session, source)
         output.note(f"Writes after {local_time(timestamp)} will not be in {name}. The replicas will be reinitialized.")
@@ -47,7 +47,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
             patch = {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}}
             await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
             await _wait_for_primary(session, name)
-        manifest = requests.wish(session, name, "Restore", arguments)
+        manifest = requests.operation_manifest(session, name, "Restore", arguments)
         await follow(session, await requests.request(session, name, manifest))
 
 
@@ -63,5 +63,5 @@ async def _wait_for_primary(session: Session, name: str) -> None:
 
 
 async def _has_primary(session: Session, name: str) -> bool:
-    leader = (await look(session, name)).leader
+    leader = (await read_members(session, name)).leader
     return leader is not None and leader.healthy

@@ -18,9 +18,9 @@ from pgherd.cli.psql import primary
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
-from pgherd.client.views.members import Members, look
+from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.client.views.preview import Supposition
+from pgherd.client.views.preview import Scenario
 from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
@@ -72,7 +72,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             await find(session, each)
             if name == "":
                 output.say(f"{each}:")
-            check = requests.wish(session, each, "Upgrade", target.arguments(check="true"))
+            check = requests.operation_manifest(session, each, "Upgrade", target.arguments(check="true"))
             checked = await follow(session, await requests.request(session, each, check))
             has_it_already = not checked.status.steps
             if not target.only_check and not has_it_already:
@@ -81,9 +81,9 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
 
 async def _preview(session: Session, name: str, target: Target) -> None:
     """Print the steps and the write pause. A failed forecast does not block the upgrade."""
-    scenario = Supposition(
+    scenario = Scenario(
         patch={"spec": {"postgresql": {"version": target.version}}},
-        operation=requests.as_operation(requests.wish(session, name, "Upgrade", target.arguments()))
+        operation=requests.as_operation(requests.operation_manifest(session, name, "Upgrade", target.arguments()))
         if target.logical
         else None,
     )
@@ -104,7 +104,7 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
     if target.logical:
         # Created first, so that the operator does not create its own. It waits for the new version.
-        await requests.request(session, name, requests.wish(session, name, "Upgrade", target.arguments()))
+        await requests.request(session, name, requests.operation_manifest(session, name, "Upgrade", target.arguments()))
     patch = {"spec": {"postgresql": {"version": target.version}}}
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
     loop = asyncio.get_running_loop()
@@ -133,7 +133,7 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
     """Show the data loss, ask for confirmation, and roll back."""
     request = OperationRequest("Revert", yes=yes, dry_run=dry_run)
     async with invocation.session() as session:
-        members = await look(session, name)
+        members = await read_members(session, name)
         previous = _previous_data(members)
         if members.leader is None or not members.leader.healthy:
             _tell_unknown_loss(name, previous)
@@ -141,7 +141,9 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
             place = f"{session.namespace}/{name} on {session.server}"
             question = f"Roll {place} back to the previous version? No rows are lost; writes pause for a few seconds."
             confirm(question, yes=yes)
-            await follow(session, await requests.request(session, name, requests.wish(session, name, "Revert", {})))
+            await follow(
+                session, await requests.request(session, name, requests.operation_manifest(session, name, "Revert", {}))
+            )
             return
         elif previous is None or not previous.follow:
             await _tell_loss(session, await primary(session, name, members), members.superuser, previous)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.client.views.preview import LookAhead
+from pgherd.client.views.preview import ClusterPreview
 from pgherd.facts.key import Key
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast
@@ -12,7 +12,7 @@ from pgherd.plan.steps import Impact
 from pgherd.ui.lanes import lanes
 
 
-def foretold(key: Key, ahead: LookAhead) -> dict[str, Any]:
+def foretold(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
     """Steps, their drawing over time, and what could not be seen."""
     steps = ahead.forecast.changes
     members = [instance.name for instance in ahead.planned.observed.instances]

@@ -47,7 +47,7 @@ def require(home: Home, settings: LocalSettings, *, running: bool) -> None:
     """Raise LocalError that lists every missing requirement with its fix."""
     lacking = [check for check in checks(home, settings, running=running) if check.state is CheckState.MISSING]
     if lacking:
-        raise LocalError("\n        ".join(f"{check.title}: {check.result}. To fix: {check.cure}" for check in lacking))
+        raise LocalError("\n        ".join(f"{check.title}: {check.result}. To fix: {check.fix}" for check in lacking))
 
 
 def _python() -> Check:

@@ -11,7 +11,7 @@ from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
 from pgherd.client.session import Session
-from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, look
+from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, read_members
 from pgherd.client.views.poolers import PoolerRow, read_poolers
 from pgherd.errors import LocalError, Overloaded, Unreachable
 from pgherd.kube.resources import POSTGRESQLS
@@ -146,7 +146,7 @@ async def _clusters(session: Session) -> list[LocalCluster]:
         # This runs four times a second, and most clusters have no pooler.
         asks = any("onnectionPooler" in field for field in resource["spec"])
         poolers = await read_poolers(place, name) if asks else ()
-        clusters.append(LocalCluster(resource, await look(place, name), poolers))
+        clusters.append(LocalCluster(resource, await read_members(place, name), poolers))
     return clusters
 
 

@@ -24,7 +24,7 @@ BEGINS_WITHIN = 600
 """Seconds after which a requested operation that has not started is abandoned."""
 
 
-def wish(session: Session, cluster: str, action: str, arguments: Mapping[str, str]) -> dict[str, Any]:
+def operation_manifest(session: Session, cluster: str, action: str, arguments: Mapping[str, str]) -> dict[str, Any]:
     """Build the manifest of an operation."""
     return {
         "apiVersion": POSTGRES_OPERATIONS.api_version,
@@ -85,7 +85,7 @@ def open_window_annotation() -> dict[str, str]:
     return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
 
 
-async def go_on(session: Session, seen: Object) -> str:
+async def open_window(session: Session, seen: Object) -> str:
     """Open a maintenance window, if the manifest is still as it was ``seen``. Returns the window's end."""
     annotation = open_window_annotation()
     ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])

@@ -16,7 +16,7 @@ from typing import Any
 from pgherd.client.recovery import walg
 from pgherd.client.recovery.archive_pod import read_archives
 from pgherd.client.session import Session
-from pgherd.client.views.members import CONTAINER, look
+from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import KubernetesError, PgherdError
 from pgherd.facts.pods import Pod
 from pgherd.kube.execute import Command, execute
@@ -103,7 +103,7 @@ async def _reader(session: Session, name: str) -> str:
 
     A container that exited recently is skipped, because it may exit again before it answers.
     """
-    members = await look(session, name)
+    members = await read_members(session, name)
     steady = {pod.metadata.name for pod in members.pods if _is_steady(pod)}
     rows = [row for row in members.rows if row.healthy or row.name in steady]
     return min(rows, key=lambda row: (not row.healthy, row.leads)).name if rows else ""

@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 from pgherd.client.queries import rows
 from pgherd.client.recovery.archive import Window, restorable
 from pgherd.client.session import Session
-from pgherd.client.views.members import look
+from pgherd.client.views.members import read_members
 
 SENT_WITHIN = 60.0
 PAUSE = 1.0
@@ -28,7 +28,7 @@ async def restorable_with(session: Session, name: str, timestamp: datetime) -> S
     windows = await restorable(session, name)
     if not windows or not windows[-1].end - ON_ITS_WAY < timestamp <= datetime.now(UTC):
         return windows
-    members = await look(session, name)
+    members = await read_members(session, name)
     if members.leader is None or not members.leader.healthy:
         return windows
     await rows(session, members.leader.name, members.superuser, COMMIT)

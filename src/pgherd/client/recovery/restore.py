@@ -52,7 +52,7 @@ def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
     return ({**source, "spec": spec} if blamed else source), blamed
 
 
-def at_moment(source: Object, timestamp: datetime, name: str) -> dict[str, Any]:
+def restore_manifest(source: Object, timestamp: datetime, name: str) -> dict[str, Any]:
     """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
     clone = {
         "cluster": source["metadata"]["name"],

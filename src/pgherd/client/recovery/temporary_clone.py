@@ -14,10 +14,10 @@ from typing import Any
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.objects import Object, at_path
 from pgherd.client.recovery.archive import ArchiveContent
-from pgherd.client.recovery.restore import at_moment
+from pgherd.client.recovery.restore import restore_manifest
 from pgherd.facts.temporary_clone import UNTIL
 
-USUAL = timedelta(hours=2)
+DEFAULT_TTL = timedelta(hours=2)
 OMITTED_FIELDS = frozenset(
     {
         # Roles and databases come from the restored data.
@@ -53,14 +53,14 @@ class RestoreCost:
     seconds: int | None = None
 
 
-def usual_name(cluster: str) -> str:
+def default_clone_name(cluster: str) -> str:
     """Default name of a cluster's temporary clone."""
     return name_of_copy(cluster, "-look")
 
 
-def look_at(source: Object, timestamp: datetime, name: str, until: datetime) -> dict[str, Any]:
+def clone_manifest(source: Object, timestamp: datetime, name: str, until: datetime) -> dict[str, Any]:
     """Build the manifest of a clone that expires at ``until``."""
-    manifest = at_moment(source, timestamp, name)
+    manifest = restore_manifest(source, timestamp, name)
     manifest["metadata"]["annotations"] = {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
     spec = {key: value for key, value in manifest["spec"].items() if key not in OMITTED_FIELDS}
     server = spec["postgresql"]

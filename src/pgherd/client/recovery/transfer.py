@@ -13,7 +13,7 @@ from typing import Any
 
 from pgherd.client.queries import conninfo, rows
 from pgherd.client.session import Session
-from pgherd.client.views.members import CONTAINER, look, readable
+from pgherd.client.views.members import CONTAINER, read_members, readable
 from pgherd.errors import PgherdError
 from pgherd.kube.exec_pipe import End, pipe
 from pgherd.kube.execute import Command, execute
@@ -71,7 +71,7 @@ class Server:
 
 async def server(session: Session, cluster: str, database: str) -> Server:
     """Find the cluster's primary. Raises PgherdError if it has none."""
-    members = await look(session, cluster)
+    members = await read_members(session, cluster)
     if members.leader is None:
         raise PgherdError(
             f"postgresql {session.namespace}/{cluster} has no primary now. To fix: pgherd status {cluster}"

@@ -21,4 +21,4 @@ class Check:
     title: str
     state: CheckState
     result: str
-    cure: str = ""
+    fix: str = ""

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from pgherd.client.session import ReadingSession, Session
-from pgherd.client.views.members import CONTAINER, look
+from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import PgherdError
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.redaction import Scrubber
@@ -73,7 +73,7 @@ def merge(sources: Iterable[Sequence[LogLine]]) -> list[LogLine]:
 
 async def sources(session: ReadingSession, cluster: str) -> dict[str, str]:
     """Pod → the container to read: members first, then poolers, whose pods have only one."""
-    members = await look(session, cluster, ask_patroni=False)
+    members = await read_members(session, cluster, ask_patroni=False)
     names = (f"{cluster}-pooler", f"{cluster}-pooler-repl")
     poolers = await session.kube.list(PODS, Selection(session.namespace, f"{LABEL} in ({','.join(names)})"))
     return {

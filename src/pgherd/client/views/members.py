@@ -89,7 +89,7 @@ class Members:
 NO_MEMBERS = Members((), {}, Unknown("the cluster has no StatefulSet"))
 
 
-async def look(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
+async def read_members(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
     """Read the members of a cluster. Empty if it has no StatefulSet.
 
     Without ``ask_patroni``, only the pod annotations are read, which avoids waiting for unreachable pods.

@@ -10,7 +10,7 @@ from pgherd.client.objects import age, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.members import Members, look, server_version
+from pgherd.client.views.members import Members, read_members, server_version
 from pgherd.client.views.poolers import read_poolers
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
@@ -33,7 +33,7 @@ class Overview:
 async def overview(session: ReadingSession, name: str) -> Overview:
     """Read the overview. Raises PgherdError if the cluster does not exist."""
     resource = await find(session, name)
-    members = await look(session, name)
+    members = await read_members(session, name)
     beside = {
         "operations": [
             {

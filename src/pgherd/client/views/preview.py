@@ -61,7 +61,7 @@ from pgherd.planning.passes import session as http_session
 
 
 @dataclass(frozen=True)
-class Supposition:
+class Scenario:
     """A hypothetical change.
 
     It applies a ``manifest``, possibly of a new cluster, switches to another operator ``config``, creates an
@@ -76,11 +76,11 @@ class Supposition:
     now: bool = False
 
 
-NOTHING_CHANGED = Supposition()
+NOTHING_CHANGED = Scenario()
 
 
 @dataclass(frozen=True)
-class LookAhead:
+class ClusterPreview:
     """A plan with its inputs and forecast.
 
     ``configuration`` is the source of ``config``. ``blind`` describes what could not be read. ``at_once`` is the
@@ -95,9 +95,9 @@ class LookAhead:
     at_once: Forecast | None = None
 
 
-async def look_ahead(
-    session: Session, name: str, configuration: str, scenario: Supposition = NOTHING_CHANGED
-) -> LookAhead:
+async def preview_cluster(
+    session: Session, name: str, configuration: str, scenario: Scenario = NOTHING_CHANGED
+) -> ClusterPreview:
     """Forecast the operator's steps for the current state, or after the ``scenario`` change.
 
     ``configuration`` is NAMESPACE/NAME, or empty to find the only one.
@@ -149,13 +149,13 @@ async def look_ahead(
     if isinstance(result.catalogs, Unknown) and result.catalogs is not NOT_ASKED and result.instances:
         blind.append(f"roles and databases: {result.catalogs.reason}")
     if planned.context is None:
-        return LookAhead(planned, config, settings.source, Forecast(()), tuple(blind))
+        return ClusterPreview(planned, config, settings.source, Forecast(()), tuple(blind))
     history = caches.get(CONFIG_MAPS, key.namespace, history_of(key.name))
     entries = load(history.data).entries if history is not None else ()
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    return LookAhead(planned, config, settings.source, ahead, tuple(blind), at_once)
+    return ClusterPreview(planned, config, settings.source, ahead, tuple(blind), at_once)
 
 
 def _at_once(

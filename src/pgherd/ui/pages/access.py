@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
@@ -27,7 +27,7 @@ async def password(visit: Visit) -> Page:
 
 
 async def _page(visit: Visit, shown: str = "") -> Page:
-    ahead = await look_ahead(visit.session, visit.key.name, "")
+    ahead = await preview_cluster(visit.session, visit.key.name, "")
     if ahead.planned.context is None:
         raise PgherdError(f"{visit.key}: cannot list roles because the manifest is invalid. To fix: edit it")
     table = access(ahead.planned.context)

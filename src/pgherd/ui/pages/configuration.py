@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pgherd.api.reference.fields import option_defaults
 from pgherd.client.settings import of_cluster
-from pgherd.client.views.members import dynamic_configuration, look
+from pgherd.client.views.members import dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.facts.unknown import Unknown
 from pgherd.ui.configuration_table import of_manifest, of_parameters
@@ -14,7 +14,7 @@ from pgherd.ui.visit import Page, Visit
 async def configuration(visit: Visit) -> Page:
     """Show manifest fields and PostgreSQL parameters. The query parameter ``all`` includes unset fields."""
     resource = await find(visit.session, visit.key.name)
-    members = await look(visit.session, visit.key.name)
+    members = await read_members(visit.session, visit.key.name)
     settings = await of_cluster(visit.session)
     spec = resource["spec"]
     fields = list(of_manifest(spec, option_defaults(settings.config)))

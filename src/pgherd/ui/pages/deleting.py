@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from pgherd.client.views.overview import find
-from pgherd.client.views.preview import look_ahead
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
@@ -17,7 +17,7 @@ async def delete(visit: Visit) -> Page:
     """Preview the deletion (GET) or perform it (POST). The UID protects a newer cluster of the same name."""
     key, mistyped = visit.key, False
     resource = await find(visit.session, key.name)
-    ahead = await look_ahead(visit.session, key.name, "")
+    ahead = await preview_cluster(visit.session, key.name, "")
     options = ahead.config.kubernetes
     confirmation = {
         options.delete_annotation_date_key: f"{datetime.now(UTC):%Y-%m-%d}",

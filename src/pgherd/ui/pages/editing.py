@@ -14,7 +14,7 @@ from pgherd.client.objects import Object
 from pgherd.client.operations.requests import open_window_annotation
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.overview import find
-from pgherd.client.views.preview import LookAhead, Supposition, look_ahead
+from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.resources import POSTGRESQLS
@@ -53,7 +53,7 @@ async def plan(visit: Visit) -> Page:
         await visit.kube.patch(POSTGRESQLS.at(*key), patch, version=resource["metadata"]["resourceVersion"])
         return go_to(address(key, "/history"))
     try:
-        ahead = await look_ahead(session, key.name, "", Supposition(patch=patch))
+        ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
     except PgherdError as error:  # the API server's opinion, which may be stricter than ours
         return await editor(visit, key, draft, 422, notice=str(error))
     content = {
@@ -99,7 +99,7 @@ async def creation(visit: Visit, key: Key, manifest: Mapping[str, Any], draft: D
         taken = f"{key} exists already. Choose another name, or edit that one."
         return await editor(visit, None, draft, 409, notice=taken)
     try:
-        ahead = await look_ahead(visit.session_in(key.namespace), key.name, "", Supposition(manifest=manifest))
+        ahead = await preview_cluster(visit.session_in(key.namespace), key.name, "", Scenario(manifest=manifest))
     except PgherdError as error:
         return await editor(visit, None, draft, 422, notice=str(error))
     content = {"draft": draft, "changes": changes(None, manifest), "planned_for": "", "moved": False, "action": NEW}
@@ -143,7 +143,7 @@ async def _consequence(visit: Visit, draft: Draft, resource: Object | None) -> s
     patch = _rebased(draft, resource).patch
     if not patch:
         return "Nothing differs from the cluster's manifest."
-    ahead: LookAhead = await look_ahead(visit.session, visit.key.name, "", Supposition(patch={"spec": patch}))
+    ahead: ClusterPreview = await preview_cluster(visit.session, visit.key.name, "", Scenario(patch={"spec": patch}))
     return promise(ahead.forecast)
 
 

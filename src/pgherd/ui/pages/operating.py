@@ -8,10 +8,10 @@ from typing import Any
 
 from pgherd.client.manifests.apply import change
 from pgherd.client.operations import requests
-from pgherd.client.operations.requests import go_on
-from pgherd.client.views.members import Members, look
+from pgherd.client.operations.requests import open_window
+from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.client.views.preview import Supposition, look_ahead
+from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.foretold import foretold
@@ -53,7 +53,7 @@ async def operation(visit: Visit) -> Page:
     session, key, wanted = visit.session, visit.key, OPERATIONS[word]
     await find(session, key.name)
     value = visit.query(wanted.argument) if wanted.argument else ""
-    choices = _choices(await look(session, key.name), wanted) if wanted.argument in ("to", "member") else []
+    choices = _choices(await read_members(session, key.name), wanted) if wanted.argument in ("to", "member") else []
     content = {"key": key, "word": word, "operation": wanted, "value": value, "choices": choices}
     content["offers"] = await visit.offers()
     option = "--to " if wanted.argument == "to" else ""
@@ -62,11 +62,13 @@ async def operation(visit: Visit) -> Page:
     )
     if wanted.needed and value not in choices:
         return Page("operation.html", {**content, "steps": None}, key)
-    manifest = requests.wish(session, key.name, word.capitalize(), {wanted.argument: value} if value else {})
+    manifest = requests.operation_manifest(
+        session, key.name, word.capitalize(), {wanted.argument: value} if value else {}
+    )
     if visit.request.method == "POST":
         await requests.request(session, key.name, manifest)
         return go_to(address(key, "/history"))
-    ahead = await look_ahead(session, key.name, "", Supposition(operation=requests.as_operation(manifest)))
+    ahead = await preview_cluster(session, key.name, "", Scenario(operation=requests.as_operation(manifest)))
     return Page("operation.html", {**content, **foretold(key, ahead)}, key)
 
 
@@ -80,9 +82,9 @@ async def now(visit: Visit) -> Page:
     """Preview (GET) or start (POST) the changes that wait for a maintenance window or rollout slot."""
     session, key = visit.session, visit.key
     if visit.request.method == "POST":
-        await go_on(session, await find(session, key.name))
+        await open_window(session, await find(session, key.name))
         return go_to(address(key, "/history"))
-    ahead = await look_ahead(session, key.name, "", Supposition(now=True))
+    ahead = await preview_cluster(session, key.name, "", Scenario(now=True))
     content: dict[str, Any] = {"word": "now", "operation": Operation("Proceed", "Pending changes run immediately.")}
     content |= {"value": "", "choices": [], "offers": await visit.offers()}
     content["command"] = f"pgherd now {key.name} -n {key.namespace}"
@@ -96,7 +98,7 @@ async def wake(visit: Visit) -> Page:
     if visit.request.method == "POST":
         await change(session.kube, POSTGRESQLS.at(*key), patch, await find(session, key.name))
         return go_to(address(key))
-    ahead = await look_ahead(session, key.name, "", Supposition(patch=patch))
+    ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
     content: dict[str, Any] = {"word": "wake", "operation": Operation("Wake", "The members start with their data.")}
     content |= {"value": "", "choices": [], "offers": await visit.offers()}
     content["command"] = f"pgherd wake {key.name} -n {key.namespace}"

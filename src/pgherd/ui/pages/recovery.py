@@ -11,8 +11,8 @@ from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.client.recovery.newest_wal import restorable_with
-from pgherd.client.recovery.restore import at_moment, require, with_archived_version, with_newest
-from pgherd.client.recovery.temporary_clone import USUAL, look_at, usual_name
+from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, with_newest
+from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
@@ -98,10 +98,10 @@ async def restore(visit: Visit) -> Page:
     resource = with_archived_version(await find(visit.session, visit.key.name), await visit.archive())
     usual = name_of_copy(visit.key.name, "-then")
     if "look" in form:
-        chosen = usual_name(visit.key.name) if name in ("", usual) else name
-        manifest = look_at(resource, moment, chosen, visit.clock.now + USUAL)
+        chosen = default_clone_name(visit.key.name) if name in ("", usual) else name
+        manifest = clone_manifest(resource, moment, chosen, visit.clock.now + DEFAULT_TTL)
     else:
-        manifest = at_moment(resource, moment, name or usual)
+        manifest = restore_manifest(resource, moment, name or usual)
     draft = Draft(dump(manifest), manifest)
     return await creation(visit, Key(visit.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 

@@ -20,7 +20,7 @@ from pgherd.client.manifests.files import postgresqls
 from pgherd.client.operator_start import start_of_operator
 from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster
-from pgherd.client.views.members import CONTAINER, look
+from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import NotFound, PgherdError
 from pgherd.kube.client import LogOptions
@@ -166,7 +166,7 @@ async def follow(invocation: Invocation, place: Place | None) -> None:
 
 
 async def _member(session: Session, place: Place) -> str:
-    members = await look(session, place.cluster)
+    members = await read_members(session, place.cluster)
     if place.replica:
         return members.find(place.replica).name
     replica = next((row.name for row in members.rows if not row.leads), "")
