@@ -1,6 +1,5 @@
-"""PostgreSQL's archive: WAL and base backups in the layout of WAL-G, in a folder or an object store.
+"""A PostgreSQL archive: WAL and base backups in WAL-G's layout, in a directory or an object store.
 
-The package knows nothing of pgherd or Kubernetes. Its pure half (names, sentinels, choice, retention) is what the
-operator and the command line import; the half with I/O runs in database pods and jobs. ``import pgarchive`` alone loads
-neither.
+The package does not depend on pgherd or Kubernetes. The operator and the CLI import only its pure modules (names,
+sentinels, backup selection, retention). Modules with I/O run in database pods and jobs.
 """

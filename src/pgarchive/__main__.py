@@ -1,4 +1,4 @@
-"""``pgarchive [--environment FOLDER] VERB …``."""
+"""``pgarchive [--environment DIR] VERB …``."""
 
 from __future__ import annotations
 
@@ -15,11 +15,9 @@ from pgarchive.errors import ArchiveError
 
 
 def parser() -> argparse.ArgumentParser:
-    """All verbs; each sets ``run``, which returns the exit status."""
-    root = argparse.ArgumentParser(prog="pgarchive", description="PostgreSQL's archive in the layout of WAL-G.")
-    root.add_argument(
-        "--environment", type=Path, metavar="FOLDER", help="read variables from its files, as envdir does"
-    )
+    """Build the parser. Each command sets ``run``, which returns the exit status."""
+    root = argparse.ArgumentParser(prog="pgarchive", description="Manage a PostgreSQL archive in WAL-G's layout.")
+    root.add_argument("--environment", type=Path, metavar="DIR", help="read variables from its files, as envdir does")
     verbs = root.add_subparsers(metavar="VERB", required=True)
     backups.add(verbs)
     wal.add(verbs)
@@ -28,7 +26,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Returns the exit status: 0, or what the verb says, 1 for an error with its message."""
+    """Return the command's exit status, or print the error and return 1."""
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     options = parser().parse_args(arguments)
     try:

@@ -1,4 +1,4 @@
-"""An archive as both halves use it: where the objects are, and how their content is stored."""
+"""An archive: an object store, and the codec that compresses and encrypts its objects."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ class Archive:
         return WalArchive(self.store, self.codec)
 
     def read(self, name: str) -> bytes:
-        """A small object that is stored as it is. Raises Missing, Unavailable."""
+        """Read a small object that is stored without the codec. Raises Missing, Unavailable."""
         return b"".join(self.store.read(name))
 
 
 def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Archive:
-    """The archive that the variables of WAL-G name. Asks nothing of it yet. Raises ConfigurationError.
+    """Open the archive that the WAL-G variables configure, without contacting it. Raises ConfigurationError.
 
-    ``patience``: seconds for which its store may be unavailable.
+    ``patience`` is the number of seconds to retry while the store is unavailable.
     """
     return Archive(open_store(variables, patience), codec_of(variables))
 
@@ -70,17 +70,17 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
     try:
         document = archive.read(stored.name)
         with contextlib.suppress(Missing):
-            metadata = archive.read(f"{BackupName.parse(name).folder}/metadata.json")
+            metadata = archive.read(f"{BackupName.parse(name).directory}/metadata.json")
         return sentinel.parse(name, document, metadata, stored.modified)
     except Missing:
-        # Deleted since the list was made.
+        # Deleted since it was listed.
         return None
     except ValueError as error:
         raise Damaged(f"{stored.name}: {error}") from None
 
 
 def read_contents(archive: Archive) -> Contents:
-    """Everything that a choice or a deletion has to know. Raises Unavailable, Damaged."""
+    """List the archive's backups, segments and timelines. Raises Unavailable, Damaged."""
     found = backups(archive)
     size = segment_size_of(found)
     segments: dict[Segment, datetime] = {}
@@ -88,7 +88,7 @@ def read_contents(archive: Archive) -> Contents:
     for stored in archive.store.tree(WAL_DIRECTORY):
         plain, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         if is_segment(plain):
-            # Segments may be smaller than the usual ones, which only a backup tells.
+            # Without a backup the segment size is unknown, and may be smaller than the default.
             with contextlib.suppress(ValueError):
                 segments[Segment.parse(plain, size)] = stored.modified
         elif is_history(plain):
@@ -100,7 +100,7 @@ def read_contents(archive: Archive) -> Contents:
 
 
 def _history(archive: Archive, name: str) -> str | None:
-    """None for one that was encrypted with another key, as the backups were that it leads to. Raises Damaged."""
+    """Read a history file. Return None if it was encrypted with another key, like its backups. Raises Damaged."""
     for codec in (archive.codec, archive.codec.without_encryption):
         try:
             return b"".join(codec.decode(name, archive.store.read(name))).decode()

@@ -1,7 +1,6 @@
-"""One base backup: an increment where that is possible, else a full one, and then the wait for its WAL.
+"""Taking a base backup: incremental if possible, otherwise full, followed by a wait for its WAL.
 
-A chain of increments is as good as its weakest member and slower to restore, so it ends after a number of them and a
-time.
+Each increment makes a restore slower and more fragile, so chains are limited in length and age.
 """
 
 from __future__ import annotations
@@ -29,19 +28,18 @@ from pgarchive.server import Identity, ServerError
 logger = logging.getLogger(__name__)
 
 INCREMENTS_SINCE = 17
-"""The first major of PostgreSQL that makes them."""
+"""First PostgreSQL major version with incremental backups."""
 SHORTEST_PAUSE, LONGEST_PAUSE = 0.05, 1.0
-"""Seconds between looks for WAL. It mostly comes at once; where it does not, each look may cost money."""
+"""Seconds between checks for WAL. It usually arrives at once; backing off saves billed requests."""
 
 
 @dataclass(frozen=True)
 class Policy:
-    """``increments``: at most that many on one full backup, which is at most ``age`` old; 0 for full backups only.
+    """A full backup gets at most ``increments`` increments (0 disables them), until it is ``age`` old.
 
-    ``wait``: seconds for the WAL that the backup needs to reach the archive. ``primary`` (libpq's words) is asked by a
-    replica's backup for a checkpoint at which to start, and to finish the last WAL file at once instead of when it is
-    full. ``replication``: how to connect for an increment, the first one that the server accepts; by default as for
-    everything else.
+    ``wait`` is the time in seconds for the backup's WAL to reach the archive. A backup of a replica uses the conninfo
+    ``primary`` to request a starting checkpoint and a final WAL switch. ``replication`` lists conninfo strings to try
+    for an incremental backup; the default is the backup's own.
     """
 
     increments: int = 6
@@ -53,13 +51,12 @@ class Policy:
 
 
 def policy_of(variables: Mapping[str, str]) -> Policy:
-    """As the variables of WAL-G say; without them increments are made, where PostgreSQL can. Raises
-    ConfigurationError."""
+    """Read the policy from the WAL-G variables. Increments are on by default. Raises ConfigurationError."""
     copy, variable = full.Options(), "WALG_SENTINEL_USER_DATA"
     try:
         user_data = json.loads(variables.get(variable) or "null")
     except ValueError:
-        raise ConfigurationError(variable, "is no JSON", "put a text between quotation marks") from None
+        raise ConfigurationError(variable, "is not valid JSON", "put a string in double quotes") from None
     return Policy(
         increments=number(variables, "WALG_DELTA_MAX_STEPS"),
         copy=full.Options(
@@ -75,12 +72,12 @@ class NotArchived(ArchiveError):
 
 
 def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Backup:
-    """Returns when the backup can be restored.
+    """Take a backup and return once it can be restored.
 
     :raises NotArchived: the WAL did not arrive in time; the backup is there, and can be restored once it does.
     :raises ServerError: the server refuses.
     :raises AlreadyStored: the server would start at the same place as in an earlier backup.
-    :raises Unavailable: the store does not take it.
+    :raises Unavailable: the upload failed.
     """
     with server.connect(conninfo) as connection:
         identity = server.identify(connection)
@@ -107,7 +104,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
         try:
             server.switch_wal(policy.primary)
         except ServerError as error:
-            # Another member leads by now, perhaps. The backup is stored, and its last WAL comes later.
+            # The primary may have changed. The backup is stored, and its last WAL file will follow.
             logger.warning("%s", error)
     await_wal(archive, backup, identity.segment_size, policy.wait)
     return backup
@@ -134,7 +131,7 @@ def _renew_restart_point(
 def _increment(
     archive: Archive, data: Path, conninfo: str, identity: Identity, parent: Backup, policy: Policy
 ) -> Backup | str:
-    """The increment, or why the server cannot make it."""
+    """Take an incremental backup, or return the reason why that is impossible."""
     if not has_one_key(archive, parent):
         return f"{parent.name} was encrypted otherwise, or not at all"
     try:
@@ -149,7 +146,7 @@ def parent_of(
 ) -> Backup | str:
     """The backup that an increment can be based on, or why there is none. Pure."""
     if identity.version // 10000 < INCREMENTS_SINCE:
-        return f"PostgreSQL {identity.version // 10000} makes no increments"
+        return f"PostgreSQL {identity.version // 10000} does not support incremental backups"
     if policy.increments < 1:
         return "increments are switched off"
     ours = [backup for backup in stored if backup.system_identifier == identity.system_identifier]
@@ -157,19 +154,19 @@ def parent_of(
         return "the archive has no backup of this cluster"
     newest = ours[-1]
     if newest.major != identity.version // 10000 or not timeline.includes(newest.timeline, newest.finish_lsn):
-        return f"{newest.name} is of another major version or timeline"
+        return f"{newest.name} is from another major version or timeline"
     chain = Contents(stored).chain(newest)
     if chain is None:
         return f"a backup that {newest.name} is based on is gone"
     if len(chain) > policy.increments or now - chain[0].started > policy.age:
-        return f"{chain[0].name} has {len(chain) - 1} increments and is of {chain[0].started:%Y-%m-%d}"
+        return f"{chain[0].name} has {len(chain) - 1} increments and dates from {chain[0].started:%Y-%m-%d}"
     return newest
 
 
 def has_one_key(archive: Archive, parent: Backup) -> bool:
-    """Whether an increment and its parent can be restored with one key, or without any. Raises Unavailable."""
-    folder, codec = f"{BackupName.parse(parent.name).folder}/tar_partitions", archive.codec
-    smallest = min(archive.store.listing(folder).objects, key=lambda part: part.size, default=None)
+    """True if the parent is encrypted in the same way as a new increment would be. Raises Unavailable."""
+    directory, codec = f"{BackupName.parse(parent.name).directory}/tar_partitions", archive.codec
+    smallest = min(archive.store.listing(directory).objects, key=lambda part: part.size, default=None)
     if smallest is None:
         return False
 
@@ -188,7 +185,7 @@ def has_one_key(archive: Archive, parent: Backup) -> bool:
 
 
 def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float) -> None:
-    """Raises NotArchived."""
+    """Wait until the backup's WAL is archived. Raises NotArchived."""
     deadline, pause = time.monotonic() + seconds, SHORTEST_PAUSE
     timeline = Timeline(BackupName.parse(backup.name).timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
@@ -196,7 +193,7 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
             if time.monotonic() > deadline:
                 raise NotArchived(
                     f"{backup.name} is stored, but cannot be restored before the WAL file {segment} is archived,"
-                    " which did not happen in time; look at archive_command"
+                    " which did not happen in time; check archive_command"
                 )
             time.sleep(pause)
             pause = min(2 * pause, LONGEST_PAUSE)

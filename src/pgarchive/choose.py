@@ -1,9 +1,9 @@
-"""Which backups lead to a moment, or why none does, and what the nearest possible moment is.
+"""Selection of the backups for a recovery target, or of the nearest possible target.
 
-Pure. A backup leads to a moment when it was finished before it (by the times inside the archive; the store's own times
-change when a bucket is copied), when its whole chain is there, when the wanted timeline passes its end, and when no
-WAL segment is missing in between. An impossible target is refused here, before anything is fetched: PostgreSQL would
-notice it after hours.
+Pure. A backup can reach a target if it finished before the target, its chain is complete, the target timeline contains
+its end, and no WAL segment in between is missing. Finish times come from the backup's metadata, because object
+timestamps change when a bucket is copied. An impossible target is rejected before anything is downloaded; PostgreSQL
+would notice only after hours.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from pgarchive.sentinel import Backup
 
 @dataclass(frozen=True)
 class Target:
-    """Where recovery shall end. Without ``time``, ``lsn`` and ``immediate``: at the end of the archived WAL.
+    """A recovery target. Without ``time``, ``lsn`` or ``immediate``, it is the end of the archived WAL.
 
-    ``timeline``: its number, None for the newest. ``immediate``: as soon as the backup is consistent. For a restore
-    point (``name``) or a ``transaction`` the choice needs its position in ``lsn``, which ``target_search`` looks
-    up. ``inclusive``: whether what happened exactly there is still part of the result.
+    ``timeline`` is None for the latest one. ``immediate`` stops as soon as the backup is consistent. A restore point
+    (``name``) or ``transaction`` also needs ``lsn``, which ``target_search`` finds. ``inclusive`` stops just after the
+    target instead of just before it.
     """
 
     time: datetime | None = None
@@ -36,7 +36,7 @@ class Target:
 
     @property
     def is_limited(self) -> bool:
-        """Whether recovery shall end before the end of the archived WAL."""
+        """True if recovery stops before the end of the archived WAL."""
         return self.time is not None or self.lsn is not None or self.immediate
 
     def __str__(self) -> str:
@@ -72,9 +72,9 @@ class Impossible:
 
 @dataclass(frozen=True)
 class Window:
-    """Any moment from ``start`` to ``end`` can be restored, on the timeline that was asked for.
+    """A recovery window: any point in time from ``start`` to ``end`` can be restored.
 
-    ``backup`` is the oldest one that leads there. ``start_lsn`` and ``end_lsn`` are the same limits as positions.
+    ``backup`` is its oldest backup. ``start_lsn`` and ``end_lsn`` are the same bounds as LSNs.
     """
 
     start: datetime
@@ -85,9 +85,9 @@ class Window:
 
 
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
-    """The newest backup that leads to the target, with its chain.
+    """Return the newest backup that can reach the target, with its chain.
 
-    A time may lie in an earlier history than the newest one, of data that were exchanged since.
+    A target time may belong to an earlier history, from before the cluster's data was replaced.
     """
     if not contents.backups:
         return Impossible("the archive has no backup")
@@ -108,13 +108,13 @@ def _on(contents: Contents, timeline: Timeline, target: Target) -> Choice | None
         run = contents.run_of(backup, runs)
         if not chain or run is None or not timeline.includes(backup.timeline, backup.finish_lsn):
             continue
-        # To the end means past no gap: what was committed after it would be missing without a word.
-        if _leads(backup, run, target) and (target.is_limited or run == runs[-1]):
+        # Recovery to the end must not stop at a gap, which would silently lose later commits.
+        if _reaches(backup, run, target) and (target.is_limited or run == runs[-1]):
             return Choice(chain, timeline)
     return None
 
 
-def _leads(backup: Backup, run: Run, target: Target) -> bool:
+def _reaches(backup: Backup, run: Run, target: Target) -> bool:
     if target.time is not None:
         return backup.finished <= target.time <= run.ends
     if target.lsn is not None:
@@ -123,7 +123,7 @@ def _leads(backup: Backup, run: Run, target: Target) -> bool:
 
 
 def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
-    """All moments that can be restored, oldest first. Between two windows lies a gap in the WAL."""
+    """Return the recovery windows, oldest first. Gaps in the WAL separate them."""
     runs = contents.runs(timeline)
     found: dict[Run, Window] = {}
     for backup in sorted(contents.backups, key=lambda backup: backup.finish_lsn):
@@ -140,8 +140,10 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
 
 
 def all_windows(contents: Contents) -> Sequence[Window]:
-    """Those of all histories, oldest first. Where two have the same moment, the one counts that was written last, as in
-    :func:`choose`."""
+    """Return the windows of all histories, oldest first.
+
+    Where they overlap, the most recently written history wins, as in :func:`choose`.
+    """
     found: list[Window] = []
     for timeline in contents.histories:
         parts = (_beside(window, found) for window in windows(contents, timeline))
@@ -150,7 +152,7 @@ def all_windows(contents: Contents) -> Sequence[Window]:
 
 
 def _beside(window: Window, others: Sequence[Window]) -> Window:
-    """What is left of it; nothing when it ends before it starts."""
+    """Trim the overlap with ``others``. If nothing remains, the result ends before it starts."""
     start = max((other.end for other in others if other.start <= window.start <= other.end), default=window.start)
     end = min((other.start for other in others if other.start <= window.end <= other.end), default=window.end)
     return replace(window, start=start, end=end)
@@ -174,7 +176,7 @@ def _before(target: Target, window: Window) -> bool:
 
 
 def _nearest(contents: Contents, target: Target) -> Target | None:
-    """The limit of a window that is closest to the target; on the newest timeline when the wanted one has none."""
+    """Return the window bound closest to the target, on the latest timeline if the requested one has none."""
     number = target.timeline
     possible = windows(contents, contents.timeline(number)) if number is not None else ()
     if not possible:
@@ -184,9 +186,9 @@ def _nearest(contents: Contents, target: Target) -> Target | None:
     if not possible:
         return None
     if target.time is not None:
-        wanted = target.time
-        times = [moment for window in possible for moment in (window.start, window.end)]
-        return Target(time=min(times, key=lambda moment: abs(moment - wanted)), timeline=number)
+        desired = target.time
+        times = [timestamp for window in possible for timestamp in (window.start, window.end)]
+        return Target(time=min(times, key=lambda timestamp: abs(timestamp - desired)), timeline=number)
     if target.lsn is not None:
         position = target.lsn
         limits = [limit for window in possible for limit in (window.start_lsn, window.end_lsn - 1)]

@@ -1,4 +1,4 @@
-"""From content to stored object and back: compressed, then encrypted.
+"""Encoding of stored objects: compression, then encryption.
 
 The name of an object shows its compression by its extension and says nothing about encryption. Objects that end in
 ``.json`` are stored as they are, without a codec.
@@ -15,14 +15,14 @@ from pgarchive.errors import Damaged
 
 
 class Codec:
-    """Made by ``codec_of``. May be used by several threads at once."""
+    """Thread-safe encoder and decoder, created by ``codec_of``."""
 
     def __init__(self, method: Method, level: int | None = None, encryption: Encryption | None = None) -> None:
         self._method, self._level, self._encryption = method, level, encryption
 
     @property
     def suffix(self) -> str:
-        """What the names of objects that it writes end in: ``.lz4``, or nothing where nothing is compressed."""
+        """Suffix of written objects, such as ``.lz4``; empty without compression."""
         return f".{self._method.extension}" if self._method.extension else ""
 
     @property
@@ -31,18 +31,18 @@ class Codec:
 
     @property
     def without_encryption(self) -> Codec:
-        """For what was stored before encryption was switched on."""
+        """The codec for objects stored before encryption was enabled."""
         return Codec(self._method, self._level)
 
     def encode(self, content: Iterable[Piece]) -> Iterator[bytes]:
-        """The bytes to store. Lazy; a buffer may be used again as soon as the next piece is asked for."""
+        """Encode lazily. An input buffer may be reused once the next piece is requested."""
         compressed = compression.compress(self._method, self._level, content)
         return self._encryption.encrypt(compressed) if self._encryption else compressed
 
     def decode(self, name: str, content: Iterable[bytes]) -> Iterator[bytes]:
-        """The content of the object ``name``, whose extension says how it was compressed, also by another codec.
+        """Decode the object ``name``. Its extension selects the compression method.
 
-        :raises Damaged: while reading; before that, a prefix of the true content may have been given.
+        :raises Damaged: during iteration, possibly after a valid prefix has been yielded.
         """
         try:
             clear = self._encryption.decrypt(content) if self._encryption else content
@@ -63,5 +63,5 @@ def split_name(name: str) -> tuple[str, str]:
 
 
 def codec_of(variables: Mapping[str, str]) -> Codec:
-    """As ``WALG_COMPRESSION_METHOD``, ``WALG_LIBSODIUM_KEY`` and their like say. Raises ConfigurationError."""
+    """Create the codec from ``WALG_COMPRESSION_METHOD`` and the key variables. Raises ConfigurationError."""
     return Codec(*compression.choose(variables), encryption_of(variables))

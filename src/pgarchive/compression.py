@@ -1,7 +1,7 @@
-"""The compressions that archives of WAL-G and WAL-E have, as streams.
+"""Streaming versions of the compression methods of WAL-G and WAL-E.
 
-Invariant of reading: a stream that was cut off or changed ends in Damaged, never in fewer bytes. Whatever the content,
-at most ``OUTPUT`` bytes come at once: a megabyte may hold gigabytes of zeros.
+Invariant: reading a truncated or corrupt stream raises Damaged instead of returning fewer bytes. No piece is larger
+than ``OUTPUT``, because one megabyte can expand to gigabytes of zeros.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Protocol
 from pgarchive.errors import ConfigurationError, Damaged
 
 OUTPUT = 4 << 20
-"""Bytes."""
+"""Maximum size of a decompressed piece, in bytes."""
 
 Piece = bytes | memoryview
 """A piece of content. A ``memoryview`` is used up before the next piece is asked for: its buffer may be reused."""
@@ -46,7 +46,7 @@ def _lz4_compressor(_: int | None) -> Compressor:
     import lz4.frame
 
     class Frame:
-        """Blocks that do not refer to each other, and a checksum of the whole: what WAL-G writes."""
+        """Independent blocks with a content checksum, as WAL-G writes them."""
 
         def __init__(self) -> None:
             self._context = lz4.frame.LZ4FrameCompressor(
@@ -177,7 +177,7 @@ METHODS: Mapping[str, Method] = {
     "gzip": Method("gz", lambda _: zlib.compressobj(level=6, wbits=31)),
     "none": Method("", lambda _: _Plain()),
 }
-"""By the names of ``WALG_COMPRESSION_METHOD``. WAL-G reads ``gzip`` and does not write it."""
+"""Methods by their ``WALG_COMPRESSION_METHOD`` name. WAL-G reads ``gzip`` but does not write it."""
 
 _DECOMPRESSORS: Mapping[str, Callable[[], Decompressor]] = {
     "lz4": _lz4_decompressor,
@@ -188,7 +188,7 @@ _DECOMPRESSORS: Mapping[str, Callable[[], Decompressor]] = {
 }
 
 EXTENSIONS = (*_DECOMPRESSORS, "lzo")
-"""All that can be read. An object without one of them is not compressed."""
+"""Readable extensions. An object with none of them is uncompressed."""
 
 
 def choose(variables: Mapping[str, str]) -> tuple[Method, int | None]:
@@ -200,7 +200,7 @@ def choose(variables: Mapping[str, str]) -> tuple[Method, int | None]:
     level = variables.get(method.level, "")
     if level and not level.isdecimal():
         raise ConfigurationError(method.level, f"is {level!r}", "give a whole number")
-    # What is missing or wrong shows now, and the first file waits for no import.
+    # Fail early, and import the library before the first file needs it.
     method.compressor(int(level) if level else None)
     return method, int(level) if level else None
 

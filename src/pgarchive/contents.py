@@ -1,7 +1,7 @@
-"""What is in an archive, as one look showed it, and what recovery can reach with it.
+"""A snapshot of an archive's contents.
 
-Pure. Recovery reads the WAL segments of a timeline one after the other; the first one that is missing ends it. So what
-counts are runs: stretches of the WAL without a gap.
+Pure. Recovery reads a timeline's segments in order and stops at the first missing one. The WAL is therefore described
+as runs: sequences of segments without a gap.
 """
 
 from __future__ import annotations
@@ -21,8 +21,7 @@ SEGMENT_SIZES = tuple(1 << power for power in range(20, 31))
 
 @dataclass(frozen=True)
 class Run:
-    """Segments without a gap, ``first`` to ``last``. ``ends`` is when the last one was stored: nothing in it is
-    younger."""
+    """Consecutive segments. ``ends`` is when ``last`` was stored, an upper bound for its records."""
 
     first: Segment
     last: Segment
@@ -30,13 +29,13 @@ class Run:
 
     @property
     def missing(self) -> Segment:
-        """The segment that would have to be there for recovery to go on."""
+        """The segment that recovery would need next."""
         return self.last.plus(1)
 
 
 @dataclass(frozen=True)
 class Contents:
-    """``segments`` has when each whole segment was stored; ``timelines`` those that have a history file.
+    """``segments`` maps complete segments to their upload time. ``timelines`` are those with a history file.
 
     ``segment_size`` is in bytes; see ``segment_size_of``.
     """
@@ -56,8 +55,9 @@ class Contents:
 
     @cached_property
     def histories(self) -> tuple[Timeline, ...]:
-        """The newest timeline of each history that has nothing in common with the others. The one that was written last
-        comes first. There are several when the data of the cluster were exchanged for others.
+        """The latest timeline of each unrelated history, most recently written first.
+
+        There are several if the cluster's data was replaced.
         """
         found: list[Timeline] = []
         for number in sorted({*self.timelines, *(backup.timeline for backup in self.backups)} or {1}, reverse=True):
@@ -67,16 +67,16 @@ class Contents:
         return tuple(sorted(found, key=self._written, reverse=True))
 
     def _written(self, timeline: Timeline) -> float:
-        """When the last segment on the way along it was stored."""
+        """Return when the last segment of this timeline or its ancestors was stored."""
         times = (time.timestamp() for segment, time in self.segments.items() if segment.timeline in timeline.numbers)
         return max(times, default=0.0)
 
     def timeline(self, number: int) -> Timeline:
-        """With the way that leads to it, as far as the archive knows it."""
+        """Return the timeline with its ancestors, if the archive has its history file."""
         return self.timelines.get(number, Timeline(number))
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
-        """What a restore of this backup needs, the full backup first. None when a part of it is gone."""
+        """Return the backups needed to restore this one, the full backup first; None if one is missing."""
         chain = [backup]
         while parent := chain[0].parent:
             known = self.by_name.get(parent.name)
@@ -113,9 +113,9 @@ class Contents:
 
 
 def segment_size_of(backups: Sequence[Backup]) -> int:
-    """The cluster's segment size in bytes: the only one with which name and start of each backup agree.
+    """Infer the segment size in bytes from the names and start LSNs of the backups.
 
-    A start in the first segment of 4 GB agrees with several; then it is the usual one if that is among them.
+    Several sizes match a start in the first segment of a 4 GB range. The default size is then preferred.
     """
     possible = [
         size

@@ -1,7 +1,7 @@
-"""Which files of a data directory belong into a backup.
+"""Selection of the files that belong in a backup.
 
-The server makes everything else anew when it starts, or it must not be copied at all (PostgreSQL documentation,
-"Making a Base Backup Using the Low Level API"). Tablespaces are read through their links.
+Other files are recreated at startup or must not be copied (PostgreSQL documentation, "Making a Base Backup Using the
+Low Level API"). Tablespaces are read through their symlinks.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from stat import S_ISDIR
 from typing import NamedTuple
 
 CONTROL = "global/pg_control"
-"""Says whether a directory can be started. It is copied last and restored last."""
+"""The server cannot start without this file. It is copied last and restored last."""
 
-EMPTY_FOLDERS = frozenset(
+EMPTY_DIRECTORIES = frozenset(
     (
         "log",
         "pg_log",
@@ -30,7 +30,7 @@ EMPTY_FOLDERS = frozenset(
         "pg_subtrans",
     )
 )
-"""Folders of the data directory whose content stays out."""
+"""Directories that are backed up without their contents."""
 
 SERVER_STATE = frozenset(("postmaster.pid", "postmaster.opts", "recovery.conf", "recovery.signal", "standby.signal"))
 """Files that describe the running server. In a restored directory they would change how the new server starts."""
@@ -54,40 +54,39 @@ _INITIAL = re.compile(r"(\d+)_init")
 
 
 class Found(NamedTuple):
-    """``name`` is relative to the data directory, ``path`` is where it is, ``state`` as the walk saw it."""
+    """A directory entry. ``name`` is relative to the data directory; ``state`` is its stat during the walk."""
 
     name: str
     path: str
     state: os.stat_result
 
     @property
-    def is_folder(self) -> bool:
+    def is_directory(self) -> bool:
         return S_ISDIR(self.state.st_mode)
 
 
 def is_left_out(file: str) -> bool:
     """True if a backup does not contain this file. ``file`` is relative to the data directory."""
-    folder, separator, _ = file.partition("/")
-    return file in _LEFT_OUT or (bool(separator) and folder in EMPTY_FOLDERS)
+    directory, separator, _ = file.partition("/")
+    return file in _LEFT_OUT or (bool(separator) and directory in EMPTY_DIRECTORIES)
 
 
 def walk(root: Path) -> Iterator[Found]:
-    """Folders before their content; the data directory itself comes first, with an empty name. What vanishes is left
-    out."""
+    """Yield directories before their contents, starting with the root (empty name). Skip files that vanish."""
     yield Found("", str(root), root.stat())
     yield from _below(str(root), "")
 
 
-def _below(folder: str, prefix: str) -> Iterator[Found]:
+def _below(directory: str, prefix: str) -> Iterator[Found]:
     try:
-        entries = sorted(os.scandir(folder), key=lambda entry: entry.name)
+        entries = sorted(os.scandir(directory), key=lambda entry: entry.name)
     except FileNotFoundError:
         return
     unlogged = {match[1] for entry in entries if (match := _INITIAL.fullmatch(entry.name))}
     for entry in entries:
         name = prefix + entry.name
         relation = _RELATION.fullmatch(entry.name)
-        # The server makes unlogged tables empty after recovery, from their initial fork.
+        # After recovery, the server resets unlogged tables from their init fork.
         if name in _LEFT_OUT or _TEMPORARY.fullmatch(entry.name) or (relation and relation[1] in unlogged):
             continue
         try:
@@ -96,5 +95,5 @@ def _below(folder: str, prefix: str) -> Iterator[Found]:
         except FileNotFoundError:
             continue
         yield Found(name, path, state)
-        if entry.is_dir() and name not in EMPTY_FOLDERS:
+        if entry.is_dir() and name not in EMPTY_DIRECTORIES:
             yield from _below(path, f"{name}/")

@@ -1,12 +1,12 @@
-"""A base backup on its way into the archive.
+"""A base backup that is being uploaded.
 
 Invariants:
 
-* the sentinel is written last, and only when everything else is stored. Until then the backup does not exist; an error
-  removes what was stored, and after a killed process ``pgarchive.retention.rubbish`` finds it;
-* one process makes it. Two replicas that start at the same checkpoint would give their backups the same name, so the
-  first object says who makes it, and is never replaced while he goes on;
-* once the sentinel was sent, nothing is removed: the store may have it although its answer was lost.
+* The sentinel is written last. Until then the backup does not exist. An error removes the uploaded objects; if the
+  process is killed, ``pgarchive.retention.garbage`` finds them.
+* A backup has one writer. Two replicas that start at the same checkpoint would choose the same name, so the first
+  object claims it. The claim is never replaced while its writer is active.
+* Nothing is removed after the sentinel was sent, because the store may have it even if the response was lost.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ from pgarchive.sentinel import Backup
 from pgarchive.server import Stopped
 
 MAKER = "maker"
-"""An object in the backup's folder with the name of the host that makes it, and a random word."""
+"""The object that claims a backup's name. It contains the writer's host name and a random token."""
 GIVEN_UP = timedelta(hours=1)
-"""After so long without a new object its maker is dead."""
+"""A writer that uploads nothing for this long is considered dead."""
 
 Content = Callable[[list[Packed]], Iterator[Piece]]
-"""Makes the bytes of a tar, and notes its files in the list that it is given."""
+"""Generates a tar archive and appends its files to the given list."""
 
 
 class Draft:
@@ -52,8 +52,8 @@ class Draft:
         self.name = name
         self.ledger = Ledger()
         self._archive = archive
-        self._folder = f"{name.folder}/tar_partitions"
-        self._maker = f"{name.folder}/{MAKER}"
+        self._directory = f"{name.directory}/tar_partitions"
+        self._maker = f"{name.directory}/{MAKER}"
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
         self._plain = self._stored = 0
@@ -76,24 +76,24 @@ class Draft:
                 self._archive.store.delete([self._maker])
 
     def _claim(self) -> None:
-        """Raises AlreadyStored if another process makes this backup."""
-        # The random word tells this process from an earlier one on the same host.
+        """Claim the backup's name. Raises AlreadyStored if another process holds it."""
+        # The token distinguishes this process from an earlier one on the same host.
         store, claim = self._archive.store, f"{socket.gethostname()} {secrets.token_hex(8)}".encode()
         try:
             store.create(self._maker, [claim])
         except AlreadyStored:
-            newest = max((stored.modified for stored in store.tree(self.name.folder)), default=None)
+            newest = max((stored.modified for stored in store.tree(self.name.directory)), default=None)
             if newest is None:
                 raise AlreadyStored(f"another process gave up {self.name} just now; try again") from None
             if datetime.now(UTC) - newest < GIVEN_UP:
                 other = self._archive.read(self._maker).decode().partition(" ")[0]
-                raise AlreadyStored(f"{other} makes {self.name}, or died at it after {newest:%H:%M %Z}") from None
+                raise AlreadyStored(f"{other} is writing {self.name}, or died after {newest:%H:%M %Z}") from None
             store.write(self._maker, [claim])
         self._remove_files()
 
     def _remove_files(self) -> None:
-        """All but the name of the maker."""
-        files = [stored.name for stored in self._archive.store.tree(self.name.folder)]
+        """Remove all objects except the claim."""
+        files = [stored.name for stored in self._archive.store.tree(self.name.directory)]
         self._archive.store.delete(name for name in files if name != self._maker)
 
     def part(self, content: Content, *, repeatable: bool = False) -> None:
@@ -114,7 +114,7 @@ class Draft:
 
     def _store(self, name: str, begin: Callable[[], Iterable[Piece]], *, repeatable: bool = True) -> None:
         encoded = _Encoded(self._archive.codec, begin)
-        self._archive.store.write(f"{self._folder}/{name}", encoded if repeatable else iter(encoded))
+        self._archive.store.write(f"{self._directory}/{name}", encoded if repeatable else iter(encoded))
         with self._lock:
             self._plain += encoded.plain.size
             self._stored += encoded.stored.size
@@ -137,14 +137,16 @@ class Draft:
             compressed_size=self._stored,
             catalog_size=backup.catalog_size or self._plain,
         )
-        folder, store = self.name.folder, self._archive.store
-        store.write(f"{folder}/files_metadata.json", sentinel.files_document(self.ledger.files(), self.ledger.names()))
+        directory, store = self.name.directory, self._archive.store
+        store.write(
+            f"{directory}/files_metadata.json", sentinel.files_document(self.ledger.files(), self.ledger.names())
+        )
         if server_manifest is None:
             server_manifest = manifest(
                 backup, itertools.chain(self.ledger.manifest_entries(), _small(backup, {CONTROL: control, **labels}))
             )
-        store.write(f"{folder}/backup_manifest", server_manifest)
-        store.write(f"{folder}/metadata.json", [sentinel.metadata(backup)])
+        store.write(f"{directory}/backup_manifest", server_manifest)
+        store.write(f"{directory}/metadata.json", [sentinel.metadata(backup)])
         self._may_exist = True
         store.create(self.name.sentinel, [sentinel.sentinel(backup)])
         return backup
@@ -154,7 +156,7 @@ T = TypeVar("T", bound=Sized)
 
 
 class _Counted(Generic[T]):
-    """Pieces as they come; ``size`` is how many bytes came so far."""
+    """Passes pieces through and counts their bytes in ``size``."""
 
     def __init__(self, pieces: Iterable[T]) -> None:
         self._pieces = pieces
@@ -167,7 +169,7 @@ class _Counted(Generic[T]):
 
 
 class _Encoded:
-    """The bytes of a tar as they are stored. Each iteration makes it again, and counts from zero."""
+    """An encoded tar archive. Each iteration regenerates it and resets the counts."""
 
     plain: _Counted[Piece]
     stored: _Counted[bytes]

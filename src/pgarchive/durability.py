@@ -1,4 +1,4 @@
-"""Files that are on the disk, and not only in the memory of the kernel."""
+"""Flushing files to disk."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from threading import Lock
 
 
 def sync(path: str | Path) -> None:
-    """A file's content, or the names in a folder."""
+    """Call fsync on a file or directory."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -18,9 +18,9 @@ def sync(path: str | Path) -> None:
         os.close(descriptor)
 
 
-def sync_tree(folder: Path, threads: int) -> None:
-    """All files and folders in it, also behind links to folders. Nobody may write there meanwhile."""
-    paths, lock = _tree(folder), Lock()
+def sync_tree(directory: Path, threads: int) -> None:
+    """Call fsync on a directory tree, following symlinks. The tree must not change in the meantime."""
+    paths, lock = _tree(directory), Lock()
 
     def sync_some() -> None:
         while True:
@@ -35,7 +35,7 @@ def sync_tree(folder: Path, threads: int) -> None:
             result.result()
 
 
-def _tree(folder: Path) -> Iterator[str]:
-    for place, _, files in os.walk(folder, followlinks=True):
+def _tree(directory: Path) -> Iterator[str]:
+    for place, _, files in os.walk(directory, followlinks=True):
         yield from (os.path.join(place, file) for file in files)
         yield place

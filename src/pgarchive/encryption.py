@@ -1,7 +1,7 @@
-"""Encryption by the client, as WAL-G has it: libsodium or OpenPGP (spec instance 1.4).
+"""Client-side encryption compatible with WAL-G: libsodium or OpenPGP (spec instance 1.4).
 
-What is encrypted is the compressed content. Invariant of reading: a stream that was cut off or changed, or is encrypted
-with another key, ends in Damaged. Keys are in no message and no ``repr``.
+Content is encrypted after compression. Invariant: reading a stream that is truncated, modified or encrypted with
+another key raises Damaged. Keys never appear in messages or ``repr``.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Protocol
 from pgarchive.errors import ConfigurationError, Damaged
 
 MESSAGE = 8192
-"""Bytes of clear text in one message of libsodium's stream; WAL-G's number."""
+"""Plaintext bytes per libsodium message, as in WAL-G."""
 _KEY_SIZE = 32
 _SHORTEST_TEXT = 25
 _GPG_IDENTITIES = ("GPG_KEY_ID", "WALG_GPG_KEY_ID", "WALE_GPG_KEY_ID")
@@ -91,7 +91,7 @@ def _cut(content: Iterable[bytes], size: int) -> Iterator[tuple[list[bytes], boo
 
 
 def encryption_of(variables: Mapping[str, str]) -> Encryption | None:
-    """As ``WALG_LIBSODIUM_KEY`` or ``WALG_PGP_KEY`` and their like say. Raises ConfigurationError."""
+    """Create the encryption that ``WALG_LIBSODIUM_KEY`` or ``WALG_PGP_KEY`` configures. Raises ConfigurationError."""
     if key := _secret(variables, "WALG_LIBSODIUM_KEY"):
         return Libsodium(_sodium_key(key, variables.get("WALG_LIBSODIUM_KEY_TRANSFORM") or "none"))
     key, identity = _secret(variables, "WALG_PGP_KEY"), next(filter(None, map(variables.get, _GPG_IDENTITIES)), "")

@@ -1,18 +1,18 @@
-"""What can go wrong with an archive. Each message names the object and, where a person can do something, the cure."""
+"""Archive errors. Each message names the object and, if there is one, the fix."""
 
 from __future__ import annotations
 
 
 class ArchiveError(Exception):
-    """The base of all."""
+    """Base class of all archive errors."""
 
 
 class ConfigurationError(ArchiveError):
     """A variable is missing or cannot be used."""
 
-    def __init__(self, variable: str, problem: str, cure: str) -> None:
-        super().__init__(f"{variable} {problem}; {cure}")
-        self.variable, self.problem, self.cure = variable, problem, cure
+    def __init__(self, variable: str, problem: str, fix: str) -> None:
+        super().__init__(f"{variable} {problem}; {fix}")
+        self.variable, self.problem, self.fix = variable, problem, fix
 
 
 class Missing(ArchiveError):
@@ -20,7 +20,7 @@ class Missing(ArchiveError):
 
 
 class AlreadyStored(ArchiveError):
-    """An object of this name is there, and was left as it is."""
+    """An object with this name already exists and was left unchanged."""
 
 
 class Unavailable(ArchiveError):
@@ -28,16 +28,16 @@ class Unavailable(ArchiveError):
 
 
 class Refused(Unavailable):
-    """The store answered, and does not allow it. Some hide so which objects there are."""
+    """The store denied access. Some stores also respond this way for a missing object."""
 
 
 class Postponed(Unavailable):
-    """Nothing is wrong: the server stops, and asks again after its next start."""
+    """The server is shutting down and will retry after its next start. This is not a failure."""
 
 
 class Damaged(ArchiveError):
-    """An object cannot be read to its end: it was cut off, changed, or encrypted with another key."""
+    """An object is truncated, corrupt, or encrypted with another key."""
 
 
 class ForeignContent(ArchiveError):
-    """A WAL file of this name with other content is in the archive: two clusters write to one place."""
+    """The archive has a different WAL file with this name: two clusters write to the same location."""

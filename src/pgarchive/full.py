@@ -1,8 +1,7 @@
 """A full base backup: the files of the data directory, read by several threads while the server is in backup mode.
 
-Each thread fills one tar after the other from a common queue of files. The copy is not consistent by itself: the WAL
-from the backup's start to its end makes it so, and that is in the archive. ``pg_control`` is read last, as recovery
-from a replica demands.
+Each thread fills tar archives from a shared queue of files. The copy becomes consistent only with the archived WAL from
+the backup's start to its end. ``pg_control`` is read last, as a backup of a replica requires.
 """
 
 from __future__ import annotations
@@ -47,11 +46,11 @@ class Options:
 
 
 def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Backup:
-    """Returns when the backup is complete in the archive. The WAL that it needs may still be on its way: ``wal_of``.
+    """Take a full backup. Its WAL may not be archived yet: see ``backup.await_wal``.
 
     :raises ServerError: the server refuses, or the session with it ended.
     :raises AlreadyStored: a replica that replayed no checkpoint since its last backup would start at the same place.
-    :raises Unavailable: the store does not take it. Whatever was stored is removed.
+    :raises Unavailable: the upload failed. Whatever was stored is removed.
     """
     started = datetime.now(UTC)
     with closing(server.connect(conninfo)) as connection:
@@ -82,7 +81,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
 
 
 def _without_new_tablespaces(files: Iterator[Found], known: Collection[str]) -> Iterator[Found]:
-    """The server makes those anew that were created since the backup began, and ends its recovery where one exists."""
+    """Skip tablespaces created during the backup. Recovery recreates them, and fails if they already exist."""
     for found in files:
         if not found.name.startswith("pg_tblspc/") or found.name.split("/", 2)[1] in known:
             yield found
@@ -135,8 +134,10 @@ class _Share:
 
 
 def _tar(share: _Share, size: int, packed: list[Packed]) -> Iterator[Piece]:
-    """One tar, until it has ``size`` bytes or no file is left. One that is made again has all files of the first try,
-    however large they are by now."""
+    """Generate a tar archive until it reaches ``size`` bytes or no file is left.
+
+    A retry includes all files of the first attempt, even if they have grown.
+    """
     buffer, total = _Buffer(), 0
     for found in tuple(share.files):
         total += yield from _pack(found, buffer, packed)
@@ -149,9 +150,9 @@ def _tar(share: _Share, size: int, packed: list[Packed]) -> Iterator[Piece]:
 def _pack(found: Found, buffer: _Buffer, packed: list[Packed]) -> Generator[Piece, None, int]:
     """Returns the size of the entry. A file that was removed since the walk is left out."""
     name = f"/{found.name}"
-    if found.is_folder:
+    if found.is_directory:
         yield from buffer.add(tar.header(name, found.state))
-        packed.append(Packed(found.name, found.state.st_mtime_ns, is_folder=True))
+        packed.append(Packed(found.name, found.state.st_mtime_ns, is_directory=True))
         return tar.BLOCK
     try:
         descriptor = os.open(found.path, os.O_RDONLY)
@@ -175,8 +176,10 @@ def _pack(found: Found, buffer: _Buffer, packed: list[Packed]) -> Generator[Piec
 
 
 class _Buffer:
-    """Collects small files into pieces that are worth compressing. The memory is used again and again: fresh megabytes
-    cost more in page faults than the compression takes."""
+    """Batches small files for compression.
+
+    The memory is reused because page faults on new buffers cost more than the compression.
+    """
 
     def __init__(self) -> None:
         self._view = memoryview(bytearray(CHUNK))
@@ -187,30 +190,30 @@ class _Buffer:
         return self._used == len(self._view)
 
     def add(self, content: bytes) -> Iterator[Piece]:
-        """Content shorter than the buffer; gives the buffer's own first where there is no room."""
+        """Append content shorter than the buffer. If it does not fit, yield the buffered data first."""
         if self._used + len(content) > len(self._view):
             yield self.take()
         self._view[self._used : self._used + len(content)] = content
         self._used += len(content)
 
     def read(self, descriptor: int, limit: int) -> memoryview:
-        """At least one byte of the file. Zeros where the file became shorter: replay of the WAL cuts it again."""
-        room = self._view[self._used : self._used + limit]
-        count = os.readv(descriptor, [room])
+        """Read at least one byte. A file that has shrunk is padded with zeros; WAL replay truncates it again."""
+        free = self._view[self._used : self._used + limit]
+        count = os.readv(descriptor, [free])
         if not count:
-            room[:] = bytes(len(room))
-            count = len(room)
+            free[:] = bytes(len(free))
+            count = len(free)
         self._used += count
-        return room[:count]
+        return free[:count]
 
     def take(self) -> memoryview:
-        """What it has. To be used up before anything is added."""
+        """Return the buffered data, which is valid only until more is added."""
         taken, self._used = self._view[: self._used], 0
         return taken
 
 
 def _read_control(data: Path) -> bytes:
-    """The server may be writing the file: two equal looks are one that is whole."""
+    """Read until two reads match, because the server may be writing the file."""
     file = data / CONTROL
     content = file.read_bytes()
     while (again := file.read_bytes()) != content:

@@ -1,4 +1,4 @@
-"""Changed blocks of a relation: PostgreSQL's form, WAL-G's form, and from one to the other.
+"""Conversion of a relation's changed blocks from PostgreSQL's format to WAL-G's.
 
 Pure. From 17 on the server sends for a changed file ``INCREMENTAL.<name>``: magic, number of blocks, truncation
 length, the block numbers, zeros up to a whole page, the pages. All blocks below the truncation length that are not
@@ -17,7 +17,7 @@ PAGE = 8192
 """Bytes of a block."""
 
 NAME = "INCREMENTAL."
-"""How names of files begin that the server sends as changed blocks."""
+"""Name prefix of files that the server sends as changed blocks."""
 
 _SERVER_MAGIC = 0xD3AE1F0D
 _SERVER_START = struct.Struct("<III")
@@ -30,7 +30,7 @@ STORED_START_LENGTH = _STORED_START.size
 
 @dataclass(frozen=True)
 class Translation:
-    """What to write in place of the server's header. ``zero_pages`` follow it, then the server's pages as they come."""
+    """Replacement for the server's header. It is followed by ``zero_pages`` empty pages, then the server's pages."""
 
     header: bytes
     zero_pages: int
@@ -52,7 +52,7 @@ def server_header_length(start: bytes) -> int:
 
 
 def translate(header: bytes) -> Translation:
-    """From the server's whole header."""
+    """Convert the server's complete header."""
     _, count, truncation = _SERVER_START.unpack_from(header)
     blocks = struct.unpack_from(f"<{count}I", header, SERVER_START_LENGTH)
     total = max([truncation, *(block + 1 for block in blocks)])

@@ -1,8 +1,8 @@
 """An incremental base backup: PostgreSQL 17 and newer send only the blocks that changed since the parent.
 
-The server knows them from its WAL summaries (``summarize_wal``), so that it need not read unchanged files. It is given
-the parent's manifest and answers with tars over the replication protocol. They are stored as an increment of WAL-G's
-form, which WAL-G restores and can continue.
+The server finds them in its WAL summaries (``summarize_wal``) without reading unchanged files. It receives the parent's
+manifest and sends tar archives over the replication protocol. They are stored in WAL-G's delta format, so WAL-G can
+restore and extend the chain.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ _REFERENCE = b"INCREMENTAL FROM"
 def back_up(
     archive: Archive, data: Path, places: Sequence[str], identity: Identity, parent: Backup, options: Options
 ) -> Backup:
-    """Like ``full.back_up``. ``data`` is only written down: the server reads its own files. ``places`` as for
+    """Like ``full.back_up``. ``data`` is only recorded: the server reads its own files. ``places`` as for
     ``ReplicationConnection``.
 
     :raises ServerError: the server cannot make this increment, for instance without summaries since the parent.
     """
     started = datetime.now(UTC)
-    stored_manifest = archive.store.read(f"{BackupName.parse(parent.name).folder}/backup_manifest")
+    stored_manifest = archive.store.read(f"{BackupName.parse(parent.name).directory}/backup_manifest")
     with closing(ReplicationConnection(places)) as connection, tempfile.TemporaryFile() as new_manifest:
         connection.upload_manifest(manifest.base_of_increment(parent, stored_manifest))
         copy = connection.start_incremental_backup()
@@ -88,14 +88,14 @@ def _parent(parent: Backup) -> Parent:
 
 @dataclass(frozen=True)
 class _Entry:
-    """A file or folder that the server sends; its content is next in ``reader``."""
+    """A file or directory that the server sends; its content is next in ``reader``."""
 
     member: TarInfo
     reader: tar.Reader
 
 
 class _Received:
-    """What the server sends, sorted: files for the tars, and the few that are stored apart."""
+    """Splits the server's stream into ordinary files and the few that are stored separately."""
 
     def __init__(self, copy: BaseBackup, new_manifest: IO[bytes]) -> None:
         self.label = self.tablespace_map = ""
@@ -104,7 +104,7 @@ class _Received:
         self._manifest = new_manifest
 
     def entries(self) -> Iterator[_Entry]:
-        """Files and folders, named by their path in the data directory. Each has to be read before the next one."""
+        """Files and directories, named by their path in the data directory. Each has to be read before the next one."""
         for name, pieces in self._copy.archives():
             if not name:
                 self._manifest.writelines(pieces)
@@ -122,11 +122,11 @@ class _Received:
                     yield _Entry(member, reader)
 
     def _keep(self, member: TarInfo, reader: tar.Reader) -> bool:
-        """Whether it is one of the files that are stored apart."""
+        """Read the member and return True if it is stored separately."""
         if member.name == CONTROL:
             self.control = reader.exactly(member.size)
         elif member.name == "backup_label":
-            # With this line the server would not start on the restored directory, which is whole again.
+            # The restored directory is complete, and the server would not start with these lines.
             lines = reader.exactly(member.size).splitlines(keepends=True)
             self.label = b"".join(line for line in lines if not line.startswith(_REFERENCE)).decode()
         elif member.name == "tablespace_map":
@@ -156,16 +156,16 @@ def _tar(first: _Entry, entries: Iterator[_Entry], size: int, packed: list[Packe
 
 def _pack(entry: _Entry, packed: list[Packed]) -> Iterable[Piece]:
     member, reader = entry.member, entry.reader
-    folder, _, base = member.name.rpartition("/")
+    directory, _, base = member.name.rpartition("/")
     modified = int(member.mtime) * 10**9
     if member.isdir():
-        packed.append(Packed(member.name, modified, is_folder=True))
+        packed.append(Packed(member.name, modified, is_directory=True))
         return [_header(member, member.name, 0)]
     if not base.startswith(increment.NAME):
         packed.append(Packed(member.name, modified, size=member.size))
         size = member.size
         return itertools.chain([_header(member, member.name, size)], reader.pieces(size), [bytes(tar.padding(size))])
-    name = f"{folder}/{base.removeprefix(increment.NAME)}"
+    name = f"{directory}/{base.removeprefix(increment.NAME)}"
     packed.append(Packed(name, modified, content=Content.CHANGED_BLOCKS.value))
     return _changed_blocks(member, name, reader)
 

@@ -16,9 +16,9 @@ _SPACE = " \t\r\n"
 
 
 def entries(chunks: Iterable[bytes], key: str) -> Iterator[Any]:
-    """The entries of the collection that stands under this key of the document: values of a list, pairs of an object.
+    """Yield the list items or object pairs under a top-level key.
 
-    Nothing when the document has no such key, or null there. Raises ValueError where the text is no JSON or ends early.
+    Yields nothing if the key is missing or null. Raises ValueError for invalid or truncated JSON.
     """
     text = _Text(chunks)
     text.skip("{")
@@ -57,7 +57,7 @@ class _Text:
         self._at = 0
 
     def next(self) -> str:
-        """The next character that is no space; it stays."""
+        """Peek at the next non-whitespace character."""
         while True:
             while self._at < len(self._text):
                 if self._text[self._at] not in _SPACE:
@@ -89,9 +89,9 @@ class _Text:
     def _read(self) -> bool:
         """Double the text at least, so that a long value is not parsed once for each chunk. False at the end."""
         unused = self._text[self._at :]
-        pieces, wanted = [unused], max(1, len(unused))
-        while wanted > 0 and (chunk := next(self._chunks, None)) is not None:
+        pieces, desired = [unused], max(1, len(unused))
+        while desired > 0 and (chunk := next(self._chunks, None)) is not None:
             pieces.append(self._decode(chunk))
-            wanted -= len(pieces[-1])
+            desired -= len(pieces[-1])
         self._text, self._at = "".join(pieces), 0
         return len(pieces) > 1

@@ -1,6 +1,6 @@
-"""Which files a backup has, while it is being made.
+"""The file list of a backup in progress.
 
-They are kept in a temporary file: the lists of a million files take hundreds of megabytes as objects.
+It is kept in a temporary file, because a million entries would take hundreds of megabytes as Python objects.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from pgarchive.sentinel import Content, File
 
 
 class Packed(NamedTuple):
-    """A file or folder as a tar has it. ``size`` in bytes, ``modified`` in nanoseconds, ``checksum`` is the CRC32C.
+    """A file or directory as a tar has it. ``size`` in bytes, ``modified`` in nanoseconds, ``checksum`` is the CRC32C.
 
-    ``name`` is relative to the data directory, that itself has an empty one.
+    ``name`` is relative to the data directory, whose own name is empty.
     """
 
     name: str
     modified: int
-    is_folder: bool = False
+    is_directory: bool = False
     size: int = 0
     checksum: int | None = None
     content: str = Content.WHOLE.value
@@ -42,14 +42,14 @@ class Ledger:
             self._file.write(line + "\n")
 
     def parts(self) -> Iterator[tuple[str, list[Packed]]]:
-        """One at a time; nothing may be added meanwhile."""
+        """Yield each tar archive with its files. Nothing may be added during iteration."""
         self._file.seek(0)
         for line in self._file:
             part, packed = json.loads(line)
             yield part, [Packed(*facts) for facts in packed]
 
     def files(self) -> Iterator[File]:
-        """All entries, folders too, for ``files_metadata.json``."""
+        """All entries, directories too, for ``files_metadata.json``."""
         for _, packed in self.parts():
             for entry in packed:
                 yield File(entry.name, entry.modified, Content(entry.content))
@@ -62,7 +62,7 @@ class Ledger:
         """Files only."""
         for _, packed in self.parts():
             for entry in packed:
-                if not entry.is_folder:
+                if not entry.is_directory:
                     yield Entry(entry.name, entry.size, entry.modified // 10**9, entry.checksum)
 
     def close(self) -> None:

@@ -1,7 +1,7 @@
-"""Variables → where the archive is, and how it is reached (spec instance 1.4, 1.11).
+"""The archive's location and credentials, parsed from environment variables (spec instance 1.4, 1.11).
 
-Pure. The names are WAL-G's. ``WALE_…`` is understood where there is no ``WALG_…`` of the same name. Keys and tokens are
-in ``options`` only, which ``repr`` leaves out.
+Pure. The names are WAL-G's, with ``WALE_…`` as a fallback for ``WALG_…``. Keys and tokens are kept only in ``options``,
+which ``repr`` omits.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ Variables = Mapping[str, str]
 
 _OFF = ("", "false", "0", "no", "off")
 DEFAULT_REGION = "us-east-1"
-"""Of S3, where no variable names one."""
+"""S3 region if no variable sets one."""
 ENDPOINTS = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
 """Variables with the address of an S3 store. The first that is set counts."""
 _AMAZON = re.compile(
@@ -78,7 +78,7 @@ _AZURE_CLOUDS = {
 
 @dataclass(frozen=True)
 class Location:
-    """``kind`` is ``file``, ``s3``, ``gs`` or ``azure``; ``bucket`` is a container with Azure and empty for a folder.
+    """``kind`` is ``file``, ``s3``, ``gs`` or ``azure``. ``bucket`` is Azure's container, and empty for ``file``.
 
     ``options`` are those of obstore's store of that kind, ``client`` those of its HTTP client. ``attributes`` go with
     each object that is written.
@@ -100,14 +100,16 @@ def locate(variables: Variables) -> Location:
 
     Settings that ``protection`` refuses are accepted here, so that PostgreSQL keeps its WAL until they are corrected.
     """
-    for name, make in (("S3", _s3), ("GS", _google), ("AZ", _azure), ("FILE", _folder)):
+    for name, make in (("S3", _s3), ("GS", _google), ("AZ", _azure), ("FILE", _directory)):
         for variable in (f"WALG_{name}_PREFIX", f"WALE_{name}_PREFIX"):
             if variables.get(variable):
                 return make(variable, variables)
     for name in ("SWIFT", "SSH"):
         if variables.get(f"WALG_{name}_PREFIX") or variables.get(f"WALE_{name}_PREFIX"):
             raise ConfigurationError(
-                f"WALG_{name}_PREFIX", "names a kind of store that is not supported", "use S3, GCS, Azure or a folder"
+                f"WALG_{name}_PREFIX",
+                "names a kind of store that is not supported",
+                "use S3, GCS, Azure or a directory",
             )
     raise ConfigurationError(
         "WALG_S3_PREFIX", "is not set", "set it, or WALG_GS_PREFIX, WALG_AZ_PREFIX or WALG_FILE_PREFIX"
@@ -115,7 +117,7 @@ def locate(variables: Variables) -> Location:
 
 
 def is_on(value: str | None) -> bool:
-    """A variable that switches something on: any text but false, 0, no, off and nothing."""
+    """True for any value except false, 0, no, off and the empty string."""
     return (value or "").lower() not in _OFF
 
 
@@ -129,7 +131,7 @@ def _split(variable: str, variables: Variables, scheme: str) -> tuple[str, str]:
 
 
 def _given(variables: Variables, names: Mapping[str, str | Sequence[str]]) -> dict[str, str | bool]:
-    """Option → value. Of several variables for one option the first that is set counts."""
+    """Map each option to the first of its variables that is set."""
     found: dict[str, str | bool] = {}
     for option, variable in names.items():
         candidates = (variable,) if isinstance(variable, str) else variable
@@ -138,10 +140,10 @@ def _given(variables: Variables, names: Mapping[str, str | Sequence[str]]) -> di
     return found
 
 
-def _folder(variable: str, variables: Variables) -> Location:
+def _directory(variable: str, variables: Variables) -> Location:
     path = variables[variable].removeprefix("file://").removeprefix("localhost")
     if not path.startswith("/"):
-        raise ConfigurationError(variable, f"is {path!r}", "write the whole path, from / on")
+        raise ConfigurationError(variable, f"is {path!r}", "use an absolute path")
     return Location("file", "", path.rstrip("/") or "/")
 
 
@@ -177,7 +179,7 @@ def _region_of(endpoint: str) -> str:
 
 
 def _s3_endpoint(variables: Variables) -> tuple[str, bool]:
-    """(address, whether the bucket stands in the path). WAL-E's form is ``http+path://host:port``."""
+    """Return the endpoint and whether it is path-style. WAL-E's format is ``http+path://host:port``."""
     endpoint = next((variables[name] for name in ENDPOINTS if variables.get(name)), "")
     scheme, separator, address = variables.get("WALE_S3_ENDPOINT", "").partition("://")
     protocol, _, convention = scheme.partition("+")
@@ -191,8 +193,10 @@ def _s3_endpoint(variables: Variables) -> tuple[str, bool]:
 
 
 def _s3_encryption(variables: Variables) -> dict[str, str | bool]:
-    """Encryption by the store, requested only where a variable names it. A customer's key counts first: the store keeps
-    no copy of it, so the objects cannot be read without it."""
+    """Return the options for server-side encryption, if any is configured.
+
+    A customer-provided key takes precedence, because objects cannot be read without it.
+    """
     if variables.get("WALG_S3_SSE_C"):
         return {"server_side_encryption": "sse-c", "sse_customer_key_base64": in_base64(variables["WALG_S3_SSE_C"])}
     key = variables.get("WALG_S3_SSE_KMS_ID", "")
@@ -221,7 +225,7 @@ def _azure(variable: str, variables: Variables) -> Location:
     account = variables.get("AZURE_STORAGE_ACCOUNT", "")
     if not account:
         raise ConfigurationError("AZURE_STORAGE_ACCOUNT", "is not set", "name the storage account of the container")
-    # The first that is complete; without any, the machine's own identity is used, or that with this client id.
+    # Use the first complete set of credentials, or else a managed identity.
     kind, way = next(
         ((kind, way) for kind, way in _AZURE_IDENTITIES.items() if len(_given(variables, way)) == len(way)),
         ("managed_identity", _AZURE_MANAGED_IDENTITY),

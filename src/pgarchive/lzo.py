@@ -19,7 +19,7 @@ _LARGEST_BLOCK = 64 << 20
 
 
 class _Source:
-    """Exact numbers of bytes out of pieces of any size."""
+    """Reads exact byte counts from pieces of any size."""
 
     def __init__(self, content: Iterable[bytes]) -> None:
         self._content = iter(content)
@@ -80,5 +80,5 @@ def _read_block(source: _Source, size: int, flags: int) -> bytes:
         except Exception as error:  # The library's own; its type is not published.
             raise Damaged(f"a compressed block cannot be read ({error})") from None
     if len(block) != size or (adler not in (None, zlib.adler32(block))) or (crc not in (None, zlib.crc32(block))):
-        raise Damaged("a compressed block has another checksum or size")
+        raise Damaged("a compressed block has the wrong checksum or size")
     return block

@@ -1,8 +1,8 @@
-"""PostgreSQL's own list of a backup's files (``backup_manifest``), which the server accepts twice.
+"""PostgreSQL's list of a backup's files (``backup_manifest``).
 
-``pg_verifybackup`` proves a restored directory with it before the first start, and from 17 on the server takes it as
-the base of an increment. Format: https://www.postgresql.org/docs/current/backup-manifest-format.html. It is written
-and read as a stream; the last line has the SHA-256 of all before it.
+``pg_verifybackup`` checks a restored directory against it, and PostgreSQL 17 and later use it as the base of an
+incremental backup. It is streamed in both directions. Its last line is the SHA-256 of all preceding lines. Format:
+https://www.postgresql.org/docs/current/backup-manifest-format.html.
 """
 
 from __future__ import annotations
@@ -88,8 +88,8 @@ def read(chunks: Iterable[bytes]) -> Iterator[Entry]:
 
 
 def base_of_increment(parent: Backup, chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """The parent's manifest with relations only: what the server does not find there, it sends whole.
+    """Reduce the parent's manifest to relations, so that the server sends all other files in full.
 
-    WAL-G patches nothing else, so that an increment of ``global/1260`` would restore a cluster without its roles.
+    WAL-G applies increments only to those. An increment of ``global/1260`` would restore a cluster without its roles.
     """
     return manifest(parent, (entry for entry in read(chunks) if _RELATION.fullmatch(entry.name)))

@@ -1,4 +1,4 @@
-"""The names in an archive, and what follows from them: positions, segments, timelines, base backups.
+"""Names in an archive: LSNs, segments, timelines and base backups.
 
 Pure. A position in the WAL (LSN) is an integer, as in the archive's JSON; ``parse_lsn`` and ``format_lsn`` know
 PostgreSQL's text form. The size of a segment is a property of the cluster (``initdb --wal-segsize``), so nothing here
@@ -16,7 +16,7 @@ BACKUP_DIRECTORY = "basebackups_005"
 SENTINEL_SUFFIX = "_backup_stop_sentinel.json"
 
 SEGMENT_SIZE = 16 * 1024 * 1024
-"""Bytes of a WAL segment where ``initdb`` was not told otherwise."""
+"""Default size of a WAL segment, in bytes."""
 
 _SEGMENT = re.compile(r"[0-9A-F]{24}")
 _WAL_FILE = re.compile(r"[0-9A-F]{8}\.history|[0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?")
@@ -36,17 +36,17 @@ def format_lsn(lsn: int) -> str:
 
 
 def is_wal_file(name: str) -> bool:
-    """Whether PostgreSQL archives files of this name: segments, also partial ones, histories, labels of backups."""
+    """True for the files that PostgreSQL archives: segments, partial segments, and history and backup files."""
     return _WAL_FILE.fullmatch(name) is not None
 
 
 def is_segment(name: str) -> bool:
-    """Whether it is the name of a whole segment."""
+    """True for the name of a complete segment."""
     return _SEGMENT.fullmatch(name) is not None
 
 
 def is_history(name: str) -> bool:
-    """Whether it is the name of a timeline's history."""
+    """True for the name of a timeline history file."""
     return name.endswith(".history")
 
 
@@ -87,7 +87,7 @@ class Segment:
         return self.start + self.size
 
     def plus(self, count: int) -> Segment:
-        """The segment that many further on the same timeline; a negative number goes back."""
+        """Return the segment ``count`` positions later on the same timeline. ``count`` may be negative."""
         return Segment(self.timeline, self.number + count, self.size)
 
     def __str__(self) -> str:
@@ -102,9 +102,9 @@ def _per_high(size: int) -> int:
 
 @dataclass(frozen=True)
 class Timeline:
-    """A timeline and the way that leads to it.
+    """A timeline and its history.
 
-    ``ancestors`` has (timeline, position at which it was left), oldest first, as a history file lists them.
+    ``ancestors`` holds (timeline, switch point) pairs, oldest first, as in a history file.
     """
 
     number: int
@@ -129,11 +129,11 @@ class Timeline:
 
     @property
     def numbers(self) -> frozenset[int]:
-        """Its own, and those of the timelines that lead to it."""
+        """The numbers of this timeline and its ancestors."""
         return frozenset((self.number, *(ancestor for ancestor, _ in self.ancestors)))
 
     def includes(self, timeline: int, lsn: int) -> bool:
-        """Whether recovery along this timeline passes this position of that one."""
+        """True if this timeline's history contains ``lsn`` on ``timeline``."""
         return timeline == self.number or any(ancestor == timeline and lsn <= left for ancestor, left in self.ancestors)
 
     def segment(self, number: int, size: int = SEGMENT_SIZE) -> Segment:
@@ -185,12 +185,12 @@ class BackupName:
 
     @property
     def sentinel(self) -> str:
-        """The object without which there is no backup."""
+        """Name of the object that marks the backup as complete."""
         return f"{BACKUP_DIRECTORY}/{self}{SENTINEL_SUFFIX}"
 
     @property
-    def folder(self) -> str:
-        """Everything else of the backup is below it."""
+    def directory(self) -> str:
+        """Prefix of all other objects of the backup."""
         return f"{BACKUP_DIRECTORY}/{self}"
 
     def __str__(self) -> str:

@@ -1,6 +1,6 @@
-"""Variables of archives and backups that are numbers or schedules: the only place that parses them.
+"""The only parser of numeric and schedule variables for archives and backups.
 
-The operator reads them too, so that it can refuse a value before a pod has it. Pure.
+Pure. The operator uses it too, to reject an invalid value before it reaches a pod.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ SCHEDULE = "BACKUP_SCHEDULE"
 DEFAULT_SCHEDULE = "0 1 * * *"
 SHORTHANDS = {"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0"}
 _LIMITS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
-"""Of minute, hour, day of the month, month and day of the week."""
+"""Ranges of minute, hour, day of month, month and day of week."""
 _FIELD = re.compile(r"[0-9A-Za-z*?,/#-]+")
 
 
 def number(variables: Mapping[str, str], name: str, default: int | None = None) -> int:
-    """``default`` in place of that in :data:`NUMBERS`. Raises ConfigurationError."""
+    """Parse an integer. ``default`` overrides the one in :data:`NUMBERS`. Raises ConfigurationError."""
     kind, text = NUMBERS[name], (variables.get(name) or "").strip()
     if not text:
         return kind.default if default is None else default
@@ -51,7 +51,7 @@ def number(variables: Mapping[str, str], name: str, default: int | None = None) 
 
 
 def seconds(variables: Mapping[str, str], name: str, default: float) -> float:
-    """A time that may have a fraction. Raises ConfigurationError."""
+    """Parse a possibly fractional number of seconds. Raises ConfigurationError."""
     text = (variables.get(name) or "").strip()
     if text and not re.fullmatch(r"\d+(\.\d+)?", text, re.ASCII):
         raise ConfigurationError(name, f"is {text!r}", "write a number of seconds without a unit")
@@ -59,7 +59,7 @@ def seconds(variables: Mapping[str, str], name: str, default: float) -> float:
 
 
 def schedule(variables: Mapping[str, str]) -> str:
-    """The five fields of :data:`SCHEDULE`. Raises ConfigurationError for what is certainly no schedule."""
+    """Return :data:`SCHEDULE` as five cron fields. Raises ConfigurationError if it is clearly invalid."""
     text = (variables.get(SCHEDULE) or "").strip() or DEFAULT_SCHEDULE
     fields = SHORTHANDS.get(text, text).split()
     if len(fields) != len(_LIMITS) or not all(map(_is_field, fields, _LIMITS)):
@@ -74,7 +74,7 @@ def _is_field(text: str, limits: tuple[int, int]) -> bool:
 
 
 def problem(name: str, text: str) -> ConfigurationError | None:
-    """What is wrong with the value of a variable; None also for variables that are not here."""
+    """Return the error for an invalid value, or None if it is valid or the variable is unknown."""
     try:
         if name in NUMBERS:
             number({name: text}, name)

@@ -1,6 +1,6 @@
-"""OpenPGP by the program ``gpg``, as a stream.
+"""Streaming OpenPGP encryption with ``gpg``.
 
-The key lives in a folder of this process, which only its user may read, and which goes with the process.
+The key is kept in a private temporary directory, which is removed when the process exits.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ class OpenPgp:
             self._gpg = (*self._gpg, "--homedir", home.name)
             # The agent would spend seconds on protecting the copy with the pass phrase, which this process has anyway.
             Path(home.name, "gpg-agent.conf").write_text("s2k-count 65536\n")
-            # gpg leaves an agent behind, which would outlive its folder for a while.
+            # gpg leaves an agent behind, which would outlive its directory for a while.
             weakref.finalize(self, _remove, home)
-            # Some write the key in one line.
+            # The key may be on one line, with escaped newlines.
             self._run("--import", content=key.replace("\\n", "\n").encode())
             self._recipients = self._keys()
 
@@ -67,7 +67,7 @@ class OpenPgp:
         return self._stream("DECRYPTION_OKAY", ["--decrypt"], content)
 
     def _stream(self, success: str, arguments: Sequence[str], content: Iterable[bytes]) -> Iterator[bytes]:
-        """``success`` is the word with which gpg reports it: its exit status is 0 for an empty message, too."""
+        """Pipe content through gpg and require the status ``success``. gpg also exits with 0 for an empty message."""
         reading, writing = os.pipe()
         os.write(writing, self._passphrase.encode() + b"\n")
         os.close(writing)
@@ -96,11 +96,11 @@ class OpenPgp:
             lines = complaints.read().decode(errors="replace").splitlines()
             if process.returncode or f"[GNUPG:] {success}" not in lines:
                 said = [line for line in lines if not line.startswith("[GNUPG:]")]
-                raise Damaged("; ".join(said) or "gpg: there is no whole message")
+                raise Damaged("; ".join(said) or "gpg: the message is incomplete")
 
 
 class _Feeder(threading.Thread):
-    """Gives gpg its input while somebody else reads its output."""
+    """Writes gpg's input while another thread reads its output."""
 
     def __init__(self, process: subprocess.Popen[bytes], content: Iterable[bytes]) -> None:
         super().__init__(daemon=True)
@@ -115,7 +115,7 @@ class _Feeder(threading.Thread):
                 for piece in self._content:
                     pipe.write(piece)
         except BrokenPipeError:
-            # gpg has ended, and says why.
+            # gpg has exited and reports the reason itself.
             pass
         except BaseException as error:
             self.error = error

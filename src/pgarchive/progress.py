@@ -1,4 +1,4 @@
-"""Progress of long transfers, as lines of the log: bytes, share, and the time that remains.
+"""Progress logging for long transfers: bytes, percentage and remaining time.
 
 All lines have the logger :data:`LOGGER`, so that a program that follows a pod's log can find the newest one, and other
 code of this process can pass them on (:func:`listening`).
@@ -16,7 +16,7 @@ from typing import TypeVar
 Piece = TypeVar("Piece", bound=Sized)
 
 ESTIMATED_FROM = 0.02
-"""Share from which on the speed so far says something about the rest."""
+"""Fraction that must be done before the remaining time is estimated."""
 LOGGER = "progress"
 logger = logging.getLogger(LOGGER)
 logger.setLevel(logging.INFO)
@@ -37,13 +37,13 @@ class Progress:
         self._lock = threading.Lock()
 
     def add(self, size: int) -> None:
-        """Count so many bytes more, and log a line if it is time for one."""
+        """Count ``size`` more bytes, and log a line if one is due."""
         with self._lock:
             self.done += size
         self._tell()
 
     def reach(self, done: int, total: int) -> None:
-        """The same for a program that counts itself."""
+        """Like :meth:`add`, but with absolute values."""
         with self._lock:
             self.done, self.total = done, total
         self._tell()
@@ -89,7 +89,7 @@ def listening(tell: Callable[[str], None]) -> Iterator[None]:
             try:
                 tell(record.getMessage())
             except Exception:
-                # As all handlers: what is told about the work must not end it.
+                # A failing listener must not abort the transfer.
                 self.handleError(record)
 
     listener = Listener()

@@ -1,6 +1,6 @@
-"""What came of the last try to restore a base backup: a small document that stands beside it, and goes with it.
+"""The result of a backup's last restore test, stored and deleted with the backup.
 
-WAL-G passes over objects in a backup's folder that it does not know.
+WAL-G ignores unknown objects in a backup's directory.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ DOCUMENT = "proof.json"
 
 @dataclass(frozen=True)
 class Proof:
-    """``problem`` is empty for a backup that was restored and found whole; ``seconds`` is how long that took."""
+    """Result of a restore test. ``problem`` is empty if it passed; ``seconds`` is its duration."""
 
     finished: datetime
     seconds: int
@@ -41,8 +41,8 @@ class Proof:
 
 
 def read(archive: Archive, backup: str) -> Proof | None:
-    """None for a backup that nobody has tried to restore. Raises Damaged, Unavailable."""
-    name = f"{BackupName.parse(backup).folder}/{DOCUMENT}"
+    """Return the last result, or None if the backup was never tested. Raises Damaged, Unavailable."""
+    name = f"{BackupName.parse(backup).directory}/{DOCUMENT}"
     try:
         content = json.loads(archive.read(name))
         return Proof(**{**content, "finished": datetime.fromisoformat(content["finished"])})
@@ -53,11 +53,11 @@ def read(archive: Archive, backup: str) -> Proof | None:
 
 
 def unsound(archive: Archive, backups: Iterable[Backup]) -> Collection[str]:
-    """Names of those whose last try to be restored failed. Raises Damaged, Unavailable."""
+    """Return the names of the backups whose last restore test failed. Raises Damaged, Unavailable."""
     proofs = {backup.name: read(archive, backup.name) for backup in backups}
     return [name for name, proof in proofs.items() if proof and proof.problem]
 
 
 def write(archive: Archive, backup: str, proof: Proof) -> None:
-    """In place of the one that is there. Raises Unavailable."""
-    archive.store.write(f"{BackupName.parse(backup).folder}/{DOCUMENT}", [json.dumps(proof.document).encode()])
+    """Store a result, replacing the previous one. Raises Unavailable."""
+    archive.store.write(f"{BackupName.parse(backup).directory}/{DOCUMENT}", [json.dumps(proof.document).encode()])

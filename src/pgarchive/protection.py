@@ -1,7 +1,7 @@
-"""Settings of WAL-G that protect an archive and have no counterpart here.
+"""WAL-G security settings that pgarchive does not support.
 
-They are refused: ignoring one would leave the archive without the protection that the user asked for. The operator
-reads the list too, so that it can say this before a pod has the setting. Pure.
+Pure. They are rejected, because ignoring one would leave the archive without the requested protection. The operator
+uses this list to report them before they reach a pod.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pgarchive.errors import ConfigurationError
 
 KEY_SIZE = 32
-"""Bytes of a key that a customer gives S3 with each request."""
+"""Size of an SSE-C key, in bytes."""
 _OWN_KEY = "use WALG_LIBSODIUM_KEY or WALG_PGP_KEY"
 _REFUSED: Mapping[str, tuple[str, str]] = {
     "WALG_CSE_KMS_ID": ("", _OWN_KEY),
@@ -26,21 +26,21 @@ _REFUSED: Mapping[str, tuple[str, str]] = {
 """Variable → (the kind of store that it is about, empty for all; what to use instead)."""
 _OFF = {"S3_RETENTION_PERIOD": ("-1", "0")}
 WARNING_ONLY = frozenset({"S3_RETENTION_PERIOD"})
-"""The operator warns of these, and archives go on: an archive that can be deleted early is better than none."""
+"""These cause only a warning: an archive that can be deleted early is better than none."""
 
 
 def problem(name: str, value: str | None, kind: str) -> ConfigurationError | None:
-    """Why an archive in a store of this kind (``Location.kind``) cannot follow the variable; None if it can.
+    """Return the error if a store of this ``Location.kind`` cannot honor the variable, else None.
 
-    ``value`` is None where it is unknown, as that of a Secret.
+    ``value`` is None if it is unknown, for example because it comes from a Secret.
     """
     if name == "WALG_S3_SSE_C" and kind == "s3" and value is not None and not _is_customer_key(value):
-        cure = f"give {KEY_SIZE} characters, or as many bytes in base64"
-        return ConfigurationError(name, f"is not a key of {KEY_SIZE} bytes", cure)
-    store, cure = _REFUSED.get(name, ("none", ""))
+        fix = f"give {KEY_SIZE} characters, or as many bytes in base64"
+        return ConfigurationError(name, f"is not a key of {KEY_SIZE} bytes", fix)
+    store, fix = _REFUSED.get(name, ("none", ""))
     if store not in ("", kind) or value in _OFF.get(name, ()):
         return None
-    return ConfigurationError(name, "is not supported", cure)
+    return ConfigurationError(name, "is not supported", fix)
 
 
 def require_support(variables: Mapping[str, str], kind: str) -> None:

@@ -1,8 +1,8 @@
-"""What PostgreSQL has to be told so that it replays the archived WAL up to a target.
+"""PostgreSQL settings for recovery to a target.
 
-A copied ``postgresql.auto.conf`` may still have the target of an earlier recovery, and the server refuses two targets.
-So all kinds are written, empty but for one, and that one last: the server takes an empty one that follows it for a
-second target.
+A copied ``postgresql.auto.conf`` may still contain an earlier target, and the server rejects multiple targets. All
+other target parameters are therefore cleared. The actual target comes last, because the server treats even an empty one
+after it as a second target.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ BEGIN, END = "# pgarchive restore: until recovery has ended", "# end of pgarchiv
 
 
 def settings(choice: Choice, target: Target, restore_command: str, action: str = "promote") -> Mapping[str, str]:
-    """Parameters of PostgreSQL. ``action``: what it does at the target: ``promote``, ``pause`` or ``shutdown``."""
+    """Return the recovery parameters. ``action`` is ``promote``, ``pause`` or ``shutdown``."""
     kind, value = _target(target)
-    # By number the server wants to see the timeline's history, which the archive of a clone does not have.
+    # A numeric timeline requires its history file, which a clone's archive lacks.
     is_of_backup = choice.timeline.number == choice.chain[-1].timeline
     return {
         "restore_command": restore_command,
@@ -55,14 +55,14 @@ def _target(target: Target) -> tuple[str, str]:
 
 
 def write(data: Path, parameters: Mapping[str, str]) -> None:
-    """Into a restored data directory: the server recovers when it is started, and then removes these lines.
+    """Configure recovery in a restored data directory. The settings remove themselves when recovery ends.
 
-    A target that stayed would end the recovery of every replica that is copied from this server later.
+    A leftover target would end the recovery of every replica that is later copied from this server.
     """
     # Runs in the data directory, once, when the server has left recovery.
     end = f'sed -i "/^{BEGIN}$/,/^{END}$/d" postgresql.auto.conf'
-    wanted = {**parameters, "recovery_end_command": end}
-    lines = [f"{name} = '{value.replace(chr(39), chr(39) * 2)}'\n" for name, value in wanted.items()]
+    desired = {**parameters, "recovery_end_command": end}
+    lines = [f"{name} = '{value.replace(chr(39), chr(39) * 2)}'\n" for name, value in desired.items()]
     with (data / "postgresql.auto.conf").open("a") as file:
         file.writelines([f"{BEGIN}\n", *lines, f"{END}\n"])
     (data / "recovery.signal").touch(mode=0o600)

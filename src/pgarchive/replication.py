@@ -33,14 +33,14 @@ class ReplicationConnection:
                 return
             refusals.append(self._connection.get_error_message().strip())
             self._connection.finish()
-        raise ServerError(f"the server takes no replication connection: {'; '.join(refusals)}")
+        raise ServerError(f"cannot open a replication connection: {'; '.join(refusals)}")
 
     def close(self) -> None:
         self._connection.finish()
 
-    @refusal("the server does not take the manifest of the earlier backup")
+    @refusal("the server rejected the manifest of the earlier backup")
     def upload_manifest(self, pieces: Iterable[bytes]) -> None:
-        """Give the server the list of what the parent has. Raises ServerError."""
+        """Send the parent's manifest. Raises ServerError."""
         self._connection.send_query(b"UPLOAD_MANIFEST")
         while result := self.result():
             if result.status == pq.ExecStatus.COPY_IN:
@@ -48,26 +48,26 @@ class ReplicationConnection:
                     self._connection.put_copy_data(piece)
                 self._connection.put_copy_end()
 
-    @refusal("the server sends no base backup")
+    @refusal("cannot start the base backup")
     def start_incremental_backup(self) -> BaseBackup:
         """Returns when the server begins to send. Raises ServerError."""
         self._connection.send_query(f"BASE_BACKUP ({_OPTIONS}, INCREMENTAL)".encode())
         start, _, copy = self.result(), self.result(), self.result()
         if start is None or copy is None or copy.status != pq.ExecStatus.COPY_OUT:
-            raise ServerError("the server sends no base backup")
+            raise ServerError("the server did not start the base backup")
         return BaseBackup(self, parse_lsn(_text(start, 0)), int(_text(start, 1)))
 
     def result(self) -> pq.abc.PGresult | None:
         """The next result of the last command, None after the last one. Raises ServerError."""
         result = self._connection.get_result()
         if result is not None and result.status == pq.ExecStatus.FATAL_ERROR:
-            raise ServerError(f"the server gives no base backup: {result.get_error_message()}")
+            raise ServerError(f"the base backup failed: {result.get_error_message()}")
         return result
 
     def messages(self) -> Iterator[memoryview]:
-        """What the server sends while it copies. An error ends it, too, and is what ``result`` raises then."""
+        """Yield COPY messages. If the stream ends with an error, ``result`` raises it."""
         while True:
-            with refusal("the server broke off the base backup"):
+            with refusal("the server aborted the base backup"):
                 size, message = self._connection.get_copy_data(0)
             if size < 0:
                 return
@@ -90,7 +90,7 @@ class BaseBackup:
         """Name and content of each tar; at the end the manifest, without a name. Each must be read before the next
         one."""
         for _ in self._content():
-            raise ServerError("the server sends data before it says of what")
+            raise ServerError("the server sent data before an archive header")
         while self._next is not None:
             yield self._next, self._content()
 

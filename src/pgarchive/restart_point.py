@@ -1,8 +1,8 @@
-"""A place in the WAL at which a replica's next backup can start.
+"""A fresh restartpoint for a replica's next backup.
 
-A backup of a replica starts at the last checkpoint of the primary that the replica has replayed. If there was none
-since the last backup, the new one would start at the same place: PostgreSQL refuses it as an increment, and as a full
-backup it would have the name of the last one. So the primary is asked for a checkpoint first.
+A backup of a replica starts at the last replayed checkpoint. Without a new checkpoint, it would start at the same LSN
+as the previous backup. PostgreSQL rejects that for an incremental backup, and a full backup would reuse the previous
+name. A checkpoint is therefore requested on the primary first.
 """
 
 from __future__ import annotations
@@ -31,26 +31,26 @@ def renew(replica: str, primary: str, used: int, segment_size: int, seconds: flo
         if _last_checkpoint(connection) // segment_size > used // segment_size:
             return
         logger.info("no checkpoint since the last backup; requesting one on the primary")
-        wanted = _checkpoint(primary)
+        desired = _checkpoint(primary)
         deadline = time.monotonic() + seconds
-        while _last_checkpoint(connection) < wanted:
+        while _last_checkpoint(connection) < desired:
             if time.monotonic() > deadline:
                 raise ServerError(f"the replica has not replayed the primary's checkpoint within {seconds:.0f} s")
             time.sleep(PAUSE)
 
 
-@server.refusal("the replica makes no restart point")
+@server.refusal("cannot create a restartpoint on the replica")
 def _last_checkpoint(connection: psycopg.Connection[tuple[object, ...]]) -> int:
-    """Where the WAL begins that the newest replayed checkpoint needs."""
+    """Run a checkpoint and return its redo LSN."""
     connection.execute("CHECKPOINT")
     row = connection.execute("SELECT redo_lsn::text FROM pg_control_checkpoint()").fetchone()
     assert row is not None
     return parse_lsn(str(row[0]))
 
 
-@server.refusal("the primary makes no checkpoint")
+@server.refusal("cannot run a checkpoint on the primary")
 def _checkpoint(primary: str) -> int:
     with server.connect(primary) as connection:
-        # Names of backups have the WAL file in which they start.
+        # A backup is named after its first WAL file.
         connection.execute("SELECT pg_switch_wal()")
         return _last_checkpoint(connection)

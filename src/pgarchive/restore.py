@@ -1,14 +1,14 @@
-"""From a chain of backups to a data directory.
+"""Restoring a chain of backups into a data directory.
 
 Invariants:
 
-* ``pg_control`` appears last, so that PostgreSQL cannot start on half a directory;
-* only an empty directory is written to, or one that an interrupted restore left, which a mark in it tells;
-* a file comes from the newest backup that has it whole, and then gets the changed blocks of the younger ones;
-* all else is on the disk before ``pg_control`` appears. It is synced at the end, when the kernel has written much of it
-  already: a sync after each file takes longer.
+* ``pg_control`` is written last, so PostgreSQL cannot start on a partial restore.
+* The directory must be empty or contain the marker of an interrupted restore.
+* Each file comes from the newest backup with a full copy, patched with the blocks of later increments.
+* All other files are on disk before ``pg_control`` appears. They are synced at the end, which is faster than after each
+  file.
 
-The older backups of a chain are read first. Of each only the files are unpacked that the newest backup still has.
+Backups are read oldest first. Only files that still exist in the newest backup are unpacked.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from pgarchive.store import StoredObject
 from pgarchive.tar import Reader
 
 MARK = "pgarchive.unfinished"
-"""In a directory that is being restored."""
+"""Marks a directory whose restore has not finished."""
 
 LAST = ("backup_label.", "pg_control.")
 """Tars that are unpacked after all others, in this order."""
 
-_SERVER_FOLDERS = (
+_SERVER_DIRECTORIES = (
     "global",
     "pg_commit_ts",
     "pg_dynshmem",
@@ -60,13 +60,12 @@ _SERVER_FOLDERS = (
 
 
 class NotEmpty(ArchiveError):
-    """There are files where the backup should go."""
+    """The target directory is not empty."""
 
 
 @dataclass(frozen=True)
 class Options:
-    """``places``: oid of a tablespace → its new folder; those not named go where they were. ``sync``: whether the
-    files are on the disk when the restore returns."""
+    """``places`` relocates tablespaces by OID. ``sync`` flushes all files to disk before the restore returns."""
 
     places: Mapping[str, Path] = field(default_factory=dict)
     threads: int = min(4, os.cpu_count() or 1)
@@ -75,8 +74,10 @@ class Options:
 
 @dataclass(frozen=True)
 class _Selection:
-    """Which files one backup of the chain gives: ``whole`` (None for all) and ``changed``, of which it has some
-    blocks. Empty folders come from the newest one only: PostgreSQL does not start with one of a dropped tablespace."""
+    """The files to take from one backup: ``whole`` copies (None for all) and ``changed`` blocks.
+
+    Empty directories come only from the newest backup, because that of a dropped tablespace prevents startup.
+    """
 
     whole: Collection[str] | None = None
     changed: Collection[str] = ()
@@ -84,7 +85,7 @@ class _Selection:
 
 
 def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Options) -> None:
-    """Unpack a chain, the full backup first, into ``data``. What recovery needs besides is ``pgarchive.recovery``'s.
+    """Unpack a chain, the full backup first, into ``data``. ``pgarchive.recovery`` adds the recovery settings.
 
     :raises NotEmpty: ``data`` or the place of a tablespace has files.
     :raises Damaged: an object cannot be read; ``data`` cannot be started then.
@@ -96,7 +97,7 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     progress = Progress(f"restoring {newest.name}", sum(backup.compressed_size for backup in chain))
     unpacking = _Unpacking(data, progress)
     for backup, selection in zip(chain, _select(archive, chain), strict=True):
-        stored = archive.store.listing(f"{BackupName.parse(backup.name).folder}/tar_partitions").objects
+        stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
         if not stored:
             raise Damaged(f"{backup.name} has no files in the archive")
         parts = [part for part in stored if not _is_last(part)]
@@ -114,10 +115,9 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
 
 
 def _write_manifest(archive: Archive, backup: Backup, data: Path) -> None:
-    """So that ``pg_verifybackup`` can prove the directory. WAL-G wrote none, and that of an increment lists changed
-    blocks."""
+    """Restore a full backup's manifest for ``pg_verifybackup``. WAL-G's backups have none."""
     with contextlib.suppress(Missing):
-        pieces = archive.store.read(f"{BackupName.parse(backup.name).folder}/backup_manifest")
+        pieces = archive.store.read(f"{BackupName.parse(backup.name).directory}/backup_manifest")
         with (data / "backup_manifest").open("wb") as file:
             file.writelines(pieces)
 
@@ -131,29 +131,29 @@ def _order(part: StoredObject) -> int:
 
 
 def _prepare(data: Path, backup: Backup, places: Mapping[str, Path]) -> None:
-    """An empty data directory with links to empty tablespaces, and the mark."""
+    """Create an empty data directory with the marker and links to empty tablespaces."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     unfinished = (data / MARK).exists()
     directories = {space.oid: places.get(space.oid, Path(space.location)) for space in backup.tablespaces}
-    # What the earlier try wrote to. Another folder of a tablespace may belong to a living server.
+    # Only the interrupted restore's directories may be emptied. Others may belong to a running server.
     ours = [data.resolve(), *(link.resolve() for link in (data / "pg_tblspc").glob("*"))]
-    # The data directory last: the mark in it is all that allows to empty the others.
-    for folder in (*directories.values(), data):
-        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if unfinished and folder.resolve() in ours:
-            _empty(folder)
-        elif any(folder.iterdir()):
-            raise NotEmpty(f"{folder} is not empty; move away what is in it, or restore to another place")
+    # The data directory comes last, because its marker is the permission to empty the others.
+    for directory in (*directories.values(), data):
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if unfinished and directory.resolve() in ours:
+            _empty(directory)
+        elif any(directory.iterdir()):
+            raise NotEmpty(f"{directory} is not empty; empty it or restore to another directory")
     (data / MARK).touch()
-    for name in _SERVER_FOLDERS:
+    for name in _SERVER_DIRECTORIES:
         (data / name).mkdir(mode=0o700, exist_ok=True)
-    for oid, folder in directories.items():
-        (data / "pg_tblspc" / oid).symlink_to(folder)
+    for oid, directory in directories.items():
+        (data / "pg_tblspc" / oid).symlink_to(directory)
 
 
-def _empty(folder: Path) -> None:
-    """The mark goes last."""
-    for entry in sorted(folder.iterdir(), key=lambda entry: entry.name == MARK):
+def _empty(directory: Path) -> None:
+    """Empty a directory, removing the marker last."""
+    for entry in sorted(directory.iterdir(), key=lambda entry: entry.name == MARK):
         if entry.is_dir() and not entry.is_symlink():
             shutil.rmtree(entry)
         else:
@@ -182,14 +182,14 @@ def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
         selections.insert(0, _Selection(whole, changed, directories=backup is chain[-1]))
         needed = older
     if needed:
-        raise Damaged(f"{chain[0].name} is no full backup")
+        raise Damaged(f"{chain[0].name} is not a full backup")
     return selections
 
 
 def _files(archive: Archive, backup: Backup) -> Iterator[tuple[str, Content]]:
     name = BackupName.parse(backup.name)
     return sentinel.read_files(
-        archive.store.read(name.sentinel if backup.version < 2 else f"{name.folder}/files_metadata.json")
+        archive.store.read(name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json")
     )
 
 
@@ -212,7 +212,7 @@ class _Unpacking:
                 raise Damaged(f"{name} has a file outside of the data directory: {member.name}")
             if member.isdir():
                 if selection.directories:
-                    self._folder(self._data / file, member.mode)
+                    self._directory(self._data / file, member.mode)
             elif file == CONTROL:
                 self.control = reader.exactly(member.size)
             elif file in SERVER_STATE:
@@ -222,9 +222,9 @@ class _Unpacking:
             elif member.isreg() and (selection.whole is None or file in selection.whole):
                 self._write(self._data / file, reader, member)
 
-    def _folder(self, folder: Path, mode: int) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
-        folder.chmod(mode & 0o777 | 0o700)
+    def _directory(self, directory: Path, mode: int) -> None:
+        directory.mkdir(parents=True, exist_ok=True)
+        directory.chmod(mode & 0o777 | 0o700)
 
     def _write(self, file: Path, reader: Reader, member: TarInfo) -> None:
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -253,7 +253,7 @@ def _write_all(descriptor: int, piece: memoryview) -> None:
 
 
 def _finish(data: Path, unpacking: _Unpacking, options: Options) -> None:
-    """``pg_control``, and the mark goes."""
+    """Write ``pg_control`` and remove the marker."""
     if not unpacking.control:
         raise Damaged("the backup has no pg_control, without which PostgreSQL does not start")
     if options.places:
@@ -272,5 +272,5 @@ def _finish(data: Path, unpacking: _Unpacking, options: Options) -> None:
     aside.rename(control)
     (data / MARK).unlink()
     if options.sync:
-        for folder in (control.parent, data):
-            sync(folder)
+        for directory in (control.parent, data):
+            sync(directory)

@@ -1,12 +1,12 @@
-"""Which backups and WAL files may go, and in which order.
+"""Retention: which backups and WAL files may be deleted, and in which order.
 
-Pure. Invariants, whatever is asked for:
+Pure. These invariants hold for every policy:
 
 * a backup that stays keeps its whole chain, and the WAL from its start on, along every timeline that begins after it;
 * a permanent backup stays, with its chain; if it is older than all others it keeps only the WAL up to its own end;
 * a backup that cannot be restored does not count as one of those to keep;
-* sentinels go before the files of their backups, increments before what they are based on, and WAL goes last. An
-  interrupted deletion leaves whole backups and rubbish, never half a backup that a list shows.
+* sentinels are deleted before their backup's files, increments before their parents, and WAL last. An interrupted
+  deletion leaves complete backups and garbage, never a listed partial backup.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from pgarchive.sentinel import Backup
 
 @dataclass(frozen=True)
 class Policy:
-    """At least ``backups`` restorable backups stay, and every moment of the last ``window`` stays restorable.
+    """Keep at least ``backups`` restorable backups, and point-in-time recovery for the last ``window``.
 
-    The reference reads ``BACKUP_NUM_TO_RETAIN`` as both, at least 2 (spec instance 1.13).
+    The Zalando operator uses ``BACKUP_NUM_TO_RETAIN`` for both, with a minimum of 2 (spec instance 1.13).
     """
 
     backups: int
@@ -37,18 +37,18 @@ class Policy:
 
 @dataclass(frozen=True)
 class Deletion:
-    """What goes, in this order: ``backups`` by name, then ``segments``."""
+    """Objects to delete, in this order: ``backups`` by name, then ``segments``."""
 
     backups: tuple[str, ...] = ()
     segments: tuple[Segment, ...] = ()
 
 
 def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collection[str] = ()) -> Deletion:
-    """What the policy does not need any more. Nothing while no backup is old enough to reach the window's start.
+    """Select what the policy no longer needs. Nothing expires until a backup predates the window.
 
-    ``unsound``: names of backups that somebody tried to restore in vain (``pgarchive.proof``). They do not count.
+    Backups named in ``unsound`` failed their restore test (``pgarchive.proof``) and do not count.
 
-    The window ends with the newest WAL, whose time is the store's. A clock that is ahead here makes no backup older.
+    The window ends no later than the store's timestamp of the newest WAL, so a fast local clock expires nothing early.
     """
     start = min(now, max(contents.segments.values(), default=now)) - policy.window
     counted = [backup for backup in restorable(contents) if backup.name not in unsound]
@@ -59,7 +59,7 @@ def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collectio
 
 
 def restorable(contents: Contents) -> Sequence[Backup]:
-    """Backups that lead to the present, newest first, without permanent ones."""
+    """Return the restorable, non-permanent backups on the current history, newest first."""
     timeline = contents.newest_timeline
     runs = contents.runs(timeline)
     return sorted(
@@ -76,11 +76,11 @@ def restorable(contents: Contents) -> Sequence[Backup]:
     )
 
 
-def keep(contents: Contents, wanted: Collection[Backup]) -> Deletion:
-    """Delete all that is needed neither by these backups nor by permanent ones. Nothing when none is wanted."""
-    if not wanted:
+def keep(contents: Contents, desired: Collection[Backup]) -> Deletion:
+    """Select everything that neither these backups nor permanent ones need. If none is given, select nothing."""
+    if not desired:
         return Deletion()
-    kept = _with_chains(contents, wanted)
+    kept = _with_chains(contents, desired)
     pinned = _with_chains(contents, [backup for backup in contents.backups if backup.permanent])
     gone = [backup for backup in contents.backups if backup.name not in kept | pinned]
     gone.sort(key=lambda backup: (backup.parent.count if backup.parent else 0, backup.finished), reverse=True)
@@ -93,7 +93,7 @@ def keep(contents: Contents, wanted: Collection[Backup]) -> Deletion:
 
 
 def _with_chains(contents: Contents, backups: Iterable[Backup]) -> set[str]:
-    """Their names and those of all backups that they are based on, also where a part of the chain is gone."""
+    """Return the names of the backups and their ancestors, even for broken chains."""
     names: set[str] = set()
     for backup in backups:
         current: Backup | None = backup
@@ -104,8 +104,10 @@ def _with_chains(contents: Contents, backups: Iterable[Backup]) -> set[str]:
 
 
 def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backup]) -> Iterable[Segment]:
-    """Recovery only goes forward, in position and in timeline. So a segment is of use to backups that start before it,
-    on its own timeline or an older one."""
+    """Yield the segments that no retained backup needs.
+
+    A segment is useful only to backups that start before it, on the same or an older timeline.
+    """
     size = contents.segment_size
     starts: dict[int, int] = {}
     for backup in kept:
@@ -122,11 +124,11 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
             yield segment
 
 
-def rubbish(directories: Mapping[str, datetime], backups: Collection[str]) -> Sequence[str]:
-    """Folders of backups that never came to their end. ``directories`` has the newest time in each.
+def garbage(directories: Mapping[str, datetime], backups: Collection[str]) -> Sequence[str]:
+    """Return the directories of unfinished backups. ``directories`` maps each to its newest timestamp.
 
-    Those of the last day may belong to a backup that is being made. The day ends with the newest of these times, which
-    are the store's: the clock here may be ahead.
+    Those modified in the last day may still be in progress. The day is measured from the newest of the store's
+    timestamps, because the local clock may be ahead.
     """
     end = max(directories.values(), default=None)
     return [

@@ -5,10 +5,9 @@ its facts for lists. ``<name>/files_metadata.json`` says for each file whether t
 blocks, or has nothing because the file did not change since the parent; it can be large, so it is written and read as
 a stream.
 
-There are older forms: version 1 has the files in the sentinel and no times, which are in ``metadata.json`` then; WAL-E
-wrote neither version nor start. Names of files begin with a slash in backups that read a folder, and do not in backups
-that came over the replication protocol; here they never do, and they are written with it, because only then WAL-G can
-continue.
+Version 1 lists the files in the sentinel and has times only in ``metadata.json``. WAL-E wrote neither a version nor a
+start LSN. Stored file names have a leading slash unless the backup came over the replication protocol. It is stripped
+on reading and always written, because WAL-G needs it to extend a chain.
 """
 
 from __future__ import annotations
@@ -36,8 +35,7 @@ class Tablespace:
 
 @dataclass(frozen=True)
 class Parent:
-    """The backup that an increment is based on: its name and start, the full backup of the chain, and how many
-    increments the chain has with this one."""
+    """An increment's parent: its name and start LSN, the chain's full backup, and the increment's number."""
 
     name: str
     lsn: int
@@ -47,11 +45,11 @@ class Parent:
 
 @dataclass(frozen=True)
 class Backup:
-    """What the archive says of one base backup. Positions are integers, sizes bytes, times UTC.
+    """Metadata of a base backup. LSNs are integers, sizes are in bytes, times are in UTC.
 
-    ``server_version`` is PostgreSQL's number (170004). ``parent`` is None for a full backup. ``system_identifier`` is
-    0 in archives of WAL-E, which did not note it. ``lists_files`` is false when nothing says which files belong to it.
-    ``no_increment``: why this is a full backup although an increment was due.
+    ``server_version`` is numeric (170004). ``parent`` is None for a full backup. ``system_identifier`` is 0 in WAL-E
+    archives. ``lists_files`` is false if there is no file list. ``no_increment`` is the reason why a full backup was
+    taken although an increment was due.
     """
 
     name: str
@@ -84,7 +82,7 @@ class Backup:
 
 
 class Content(Enum):
-    """What a backup has of a file."""
+    """The form in which a backup stores a file."""
 
     WHOLE = "whole"
     CHANGED_BLOCKS = "changed blocks"
@@ -101,8 +99,11 @@ class File:
 
 
 def parse(name: str, sentinel: bytes, metadata: bytes | None, stored: datetime) -> Backup:
-    """``metadata`` is None where that object is absent; ``stored`` is when the sentinel was stored: the time of the
-    backup where no document has one. Raises ValueError for a document that is no sentinel."""
+    """Parse a sentinel and its optional ``metadata.json``.
+
+    ``stored``, the sentinel's upload time, is the fallback for missing times. Raises ValueError for an invalid
+    sentinel.
+    """
     document = json.loads(sentinel)
     if not isinstance(document, dict):
         raise ValueError(f"the sentinel of {name} is not a JSON object")
@@ -174,7 +175,7 @@ def _tablespaces(specification: Mapping[str, Any]) -> tuple[Tablespace, ...]:
 
 
 def sentinel(backup: Backup) -> bytes:
-    """The document that makes the backup exist."""
+    """Serialize the sentinel, which marks the backup as complete."""
     document: dict[str, Any] = {"LSN": backup.start_lsn}
     if backup.parent:
         # WAL-G needs all four, and ends with a panic when one is missing.
@@ -217,7 +218,7 @@ def sentinel(backup: Backup) -> bytes:
 
 
 def metadata(backup: Backup) -> bytes:
-    """``metadata.json``: what lists show."""
+    """Serialize ``metadata.json``, which backup listings read."""
     document = {
         "start_time": _text(backup.started),
         "finish_time": _text(backup.finished),
@@ -237,8 +238,8 @@ def metadata(backup: Backup) -> bytes:
     return _json(document)
 
 
-def _text(moment: datetime) -> str:
-    return moment.astimezone(UTC).strftime(DATE_FORMAT)
+def _text(timestamp: datetime) -> str:
+    return timestamp.astimezone(UTC).strftime(DATE_FORMAT)
 
 
 def _json(document: object) -> bytes:
@@ -279,7 +280,7 @@ def _facts(file: File) -> Mapping[str, object]:
     }
 
 
-def _nanoseconds(moment: int) -> str:
-    """Exact, because equal times mean to WAL-G's next increment that the file did not change."""
-    seconds, fraction = divmod(moment, 10**9)
+def _nanoseconds(timestamp: int) -> str:
+    """Format at full precision: WAL-G's next increment treats files with equal times as unchanged."""
+    seconds, fraction = divmod(timestamp, 10**9)
     return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}.{fraction:09d}Z"

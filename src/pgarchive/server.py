@@ -1,6 +1,6 @@
-"""What a backup asks of the PostgreSQL server: the facts of its name, and backup mode.
+"""The SQL side of a backup: server identity and backup mode.
 
-Backup mode belongs to the session. When the session ends, for whatever reason, the server leaves the mode by itself.
+Backup mode is tied to the session, and ends automatically when the session ends.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _RENAMED_IN = 150000
 
 
 class ServerError(ArchiveError):
-    """The server refused what a backup needs, or changed in a way that spoils it."""
+    """The server rejected a request or changed in a way that invalidates the backup."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class Started:
 
 @dataclass(frozen=True)
 class Stopped:
-    """``label`` and ``tablespace_map`` are files that belong into the backup."""
+    """``label`` and ``tablespace_map`` are files that belong in the backup."""
 
     lsn: int
     label: str
@@ -53,23 +53,23 @@ class Stopped:
 
 @contextmanager
 def refusal(what: str) -> Iterator[None]:
-    """What psycopg raises becomes a ServerError that begins with these words. Also for whole functions."""
+    """Convert psycopg errors to a ServerError prefixed with ``what``. Also works as a decorator."""
     try:
         yield
     except psycopg.Error as error:
         raise ServerError(f"{what}: {error}") from None
 
 
-@refusal("the server takes no connection")
+@refusal("cannot connect to the server")
 def connect(conninfo: str) -> psycopg.Connection[tuple[object, ...]]:
-    """``conninfo`` is libpq's; what it leaves out comes from ``PGHOST`` and its like. Raises ServerError."""
+    """Connect with a libpq conninfo string. The ``PG*`` variables supply defaults. Raises ServerError."""
     connection = psycopg.connect(conninfo, autocommit=True, client_encoding="UTF8", application_name="pgarchive")
     connection.execute("SET statement_timeout = 0")
     connection.execute("SET idle_session_timeout = 0")
     return connection
 
 
-@refusal("the server does not say what it is")
+@refusal("cannot identify the server")
 def identify(connection: psycopg.Connection[tuple[object, ...]]) -> Identity:
     row = connection.execute(
         "SELECT system_identifier, bytes_per_wal_segment, pg_is_in_recovery()"
@@ -82,16 +82,16 @@ def identify(connection: psycopg.Connection[tuple[object, ...]]) -> Identity:
     )
 
 
-@refusal("the server does not say whether it summarizes its WAL")
+@refusal("cannot read summarize_wal")
 def summarizes_wal(connection: psycopg.Connection[tuple[object, ...]]) -> bool:
-    """Whether the server keeps what an increment needs (17 and newer)."""
+    """True if the server writes the WAL summaries that incremental backups need (17 and later)."""
     row = connection.execute("SELECT current_setting('summarize_wal', true)").fetchone()
     return row == ("on",)
 
 
-@refusal("the server does not say on which timeline it is")
+@refusal("cannot read the server's timeline")
 def timeline(connection: psycopg.Connection[tuple[object, ...]]) -> Timeline:
-    """The server's timeline, with the way that leads to it."""
+    """Return the server's timeline with its history."""
     row = connection.execute("SELECT timeline_id FROM pg_control_checkpoint()").fetchone()
     assert row is not None
     number = int(str(row[0]))
@@ -101,21 +101,21 @@ def timeline(connection: psycopg.Connection[tuple[object, ...]]) -> Timeline:
     return Timeline.parse(number, str(history[0] or "") if history else "")
 
 
-@refusal("the server does not say how large its databases are")
+@refusal("cannot read the database sizes")
 def size(connection: psycopg.Connection[tuple[object, ...]]) -> int:
     """Bytes of all databases. The data directory has a little more."""
     row = connection.execute("SELECT sum(pg_database_size(oid))::int8 FROM pg_database").fetchone()
     return int(str(row[0])) if row else 0
 
 
-@refusal("the primary does not begin another WAL file")
+@refusal("cannot switch the WAL file on the primary")
 def switch_wal(conninfo: str) -> None:
     """Let a primary begin a new segment, so that the last one is archived. Raises ServerError."""
     with connect(conninfo) as connection:
         connection.execute("SELECT pg_switch_wal()")
 
 
-@refusal("the server does not enter backup mode")
+@refusal("cannot enter backup mode")
 def start(connection: psycopg.Connection[tuple[object, ...]], identity: Identity, label: str) -> Started:
     """Put the server into backup mode, after a checkpoint at full speed. Raises ServerError."""
     function = "pg_backup_start(%s, true)" if identity.version >= _RENAMED_IN else "pg_start_backup(%s, true, false)"
@@ -128,18 +128,17 @@ def start(connection: psycopg.Connection[tuple[object, ...]], identity: Identity
     return Started(lsn, Segment.at(lsn, timeline, identity.segment_size))
 
 
-@refusal("the server does not say which tablespaces it has")
+@refusal("cannot list the tablespaces")
 def tablespace_links(connection: psycopg.Connection[tuple[object, ...]]) -> Collection[str]:
     """The names in ``pg_tblspc``."""
     return {str(oid) for (oid,) in connection.execute("SELECT oid FROM pg_tablespace")}
 
 
-@refusal("the server does not complete the backup")
+@refusal("cannot complete the backup")
 def stop(connection: psycopg.Connection[tuple[object, ...]], identity: Identity, started: Started) -> Stopped:
     """Leave backup mode, without waiting for the archive.
 
-    :raises ServerError: the session was lost, or the server's timeline changed meanwhile: then the copy is worth
-        nothing.
+    :raises ServerError: the session was lost or the timeline changed, which invalidates the copy.
     """
     function = "pg_backup_stop(false)" if identity.version >= _RENAMED_IN else "pg_stop_backup(false, false)"
     row = connection.execute(f"SELECT lsn::text, labelfile, spcmapfile FROM {function}").fetchone()  # noqa: S608
@@ -153,8 +152,10 @@ def stop(connection: psycopg.Connection[tuple[object, ...]], identity: Identity,
 
 
 def _require_no_other(connection: psycopg.Connection[tuple[object, ...]], timeline: int) -> None:
-    """A replica has replayed no other timeline since the checkpoint at which the backup starts: its name has only one,
-    where all of its WAL is looked for. Raises ServerError."""
+    """Raise ServerError if a replica has changed timeline since the backup's starting checkpoint.
+
+    A backup's WAL is looked up only on the timeline in its name.
+    """
     row = connection.execute("SELECT min_recovery_end_timeline FROM pg_control_recovery()").fetchone()
     if row not in ((0,), (timeline,)):
         raise ServerError(f"the replica left timeline {timeline}, on which the backup starts; take it again")

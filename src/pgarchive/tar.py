@@ -15,17 +15,17 @@ from pgarchive.compression import Piece
 from pgarchive.errors import Damaged
 
 BLOCK = 512
-"""Headers are that long, and the content of files is filled up to a multiple of it. Bytes."""
+"""Block size in bytes. Headers and file contents are padded to a multiple of it."""
 
 END = bytes(2 * BLOCK)
-"""Behind the last file."""
+"""End-of-archive marker."""
 
 _LONG_NAME = b"L"
 _EXTENDED = b"x"
 
 
 def header(name: str, state: stat_result) -> bytes:
-    """Of a file or folder. More than one block where the name is long."""
+    """Return the header of a file or directory. A long name takes more than one block."""
     member = tarfile.TarInfo(name)
     member.mode = state.st_mode & 0o7777
     member.uid, member.gid = state.st_uid, state.st_gid
@@ -39,7 +39,7 @@ def header(name: str, state: stat_result) -> bytes:
 
 
 def to_bytes(member: tarfile.TarInfo) -> bytes:
-    # GNU's form has room for the user ids of OpenShift, and for names of any length.
+    # The GNU format supports OpenShift's large user IDs and names of any length.
     return member.tobuf(tarfile.GNU_FORMAT, "utf-8", "surrogateescape")
 
 
@@ -56,7 +56,7 @@ def small_file(name: str, content: bytes) -> bytes:
 
 
 class Reader:
-    """Bytes of a stream by number instead of in pieces as they come. ``name`` is for messages."""
+    """Reads byte counts from a stream of pieces. ``name`` appears in error messages."""
 
     def __init__(self, name: str, pieces: Iterable[Piece]) -> None:
         self.name = name
@@ -94,10 +94,9 @@ class Reader:
 
 
 def members(reader: Reader) -> Iterator[tarfile.TarInfo]:
-    """Each entry, with its name as it was before it had to be split. The caller reads ``size`` bytes or fewer from the
-    reader before it asks for the next one.
+    """Yield each entry with its full name. The caller may read up to ``size`` bytes before the next entry.
 
-    An archive that came over the replication protocol ends without a mark.
+    An archive from the replication protocol has no end marker.
     """
     long_name, extended = "", {}
     while block := bytes(reader.some(BLOCK)):

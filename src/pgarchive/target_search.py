@@ -1,10 +1,9 @@
-"""Where in the archived WAL a moment lies, by reading the WAL.
+"""Locating a recovery target in the archived WAL.
 
-The server finds its target only by replaying up to it, hours after the start of a large restore. So a restore point
-and a transaction are looked up first, and with a time it is made sure that something is committed after it: without
-that the server would replay everything and then refuse.
+PostgreSQL finds its target only by replay, hours into a large restore. Restore points and transactions are therefore
+looked up first. A target time needs a later transaction; without one, the server would replay everything and fail.
 
-Invariant: a time without a later transaction is accepted only where the WAL ends, not where the archive lags behind it.
+Invariant: a time without a later transaction is accepted only at the true end of the WAL, not if archiving lags.
 """
 
 from __future__ import annotations
@@ -20,21 +19,21 @@ from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import Missing
 from pgarchive.names import WAL_DIRECTORY, Segment
-from pgarchive.wal_records import Moment, has, is_full, last_record, moments
+from pgarchive.wal_records import StopPoint, has, is_full, last_record, stop_points
 
 logger = logging.getLogger(__name__)
 
 _EPOCHLESS = 0xFFFFFFFF
-"""WAL has the lower half of what ``pg_current_xact_id`` says."""
+"""WAL records contain the lower 32 bits of ``pg_current_xact_id``."""
 
 
 def find(archive: Archive, contents: Contents, target: Target) -> tuple[Choice, Target] | Impossible:
-    """What to restore, and the target to give to the server. Raises Damaged, Unavailable."""
+    """Return the backups to restore and the target to configure. Raises Damaged, Unavailable."""
     if target.name or target.transaction is not None:
-        moment = _look_up(archive, contents, target)
-        if moment is None:
+        point = _look_up(archive, contents, target)
+        if point is None:
             return Impossible(f"the archived WAL has no {target}")
-        target = replace(target, lsn=moment.lsn)
+        target = replace(target, lsn=point.lsn)
     choice = choose(contents, target)
     if isinstance(choice, Impossible):
         return choice
@@ -56,7 +55,7 @@ def _wal_size(contents: Contents, choice: Choice, target: Target) -> int:
 def _at(
     time: datetime, archive: Archive, contents: Contents, choice: Choice, target: Target
 ) -> tuple[Choice, Target] | Impossible:
-    """The server ends at the first transaction after the time. Where there is none, it gets a position."""
+    """Recovery stops at the first transaction after ``time``. If there is none, use an LSN as the target."""
     backup, runs, size = choice.chain[-1], contents.runs(choice.timeline), contents.segment_size
     run = contents.run_of(backup, runs)
     assert run is not None
@@ -76,16 +75,16 @@ def _at(
         target,
         reached,
     )
-    # Without a position the server would go on with what is archived meanwhile, which is from after that time.
+    # Without an LSN, the server would also replay WAL that is archived later, past the target time.
     return choice, replace(target, time=None, lsn=_last_record(archive, newest_first), inclusive=True)
 
 
-def _last_transaction(archive: Archive, newest_first: list[Segment]) -> Moment | None:
-    """The last one by its time: clocks differ, and ends change places."""
+def _last_transaction(archive: Archive, newest_first: list[Segment]) -> StopPoint | None:
+    """Return the latest transaction by timestamp, which need not be the last one in WAL order."""
     for pair in _pairs(archive, newest_first):
-        ended = [moment for moment in moments(pair) if not moment.name]
+        ended = [point for point in stop_points(pair) if not point.name]
         if ended:
-            return max(ended, key=lambda moment: moment.time)
+            return max(ended, key=lambda point: point.time)
     return None
 
 
@@ -94,7 +93,7 @@ def _last_record(archive: Archive, newest_first: list[Segment]) -> int:
     return next(position for position in positions if position is not None)
 
 
-def _look_up(archive: Archive, contents: Contents, target: Target) -> Moment | None:
+def _look_up(archive: Archive, contents: Contents, target: Target) -> StopPoint | None:
     """The newest restore point of that name, or the end of that transaction."""
     timeline = contents.newest_timeline if target.timeline is None else contents.timeline(target.timeline)
     needle = f"{target.name}\0".encode() if target.name else struct.pack("<I", (target.transaction or 0) & _EPOCHLESS)
@@ -103,16 +102,16 @@ def _look_up(archive: Archive, contents: Contents, target: Target) -> Moment | N
         for pair in _pairs(archive, [timeline.segment(number, contents.segment_size) for number in numbers]):
             if not any(has(segment, content, needle) for segment, content in pair):
                 continue
-            hits = [moment for moment in moments(pair) if _is(moment, target)]
+            hits = [point for point in stop_points(pair) if _is(point, target)]
             if hits:
                 return hits[-1]
     return None
 
 
-def _is(moment: Moment, target: Target) -> bool:
+def _is(point: StopPoint, target: Target) -> bool:
     if target.name:
-        return moment.name == target.name
-    return not moment.name and moment.transaction == (target.transaction or 0) & _EPOCHLESS
+        return point.name == target.name
+    return not point.name and point.transaction == (target.transaction or 0) & _EPOCHLESS
 
 
 def _pairs(archive: Archive, newest_first: list[Segment]) -> Iterator[list[tuple[Segment, bytes]]]:

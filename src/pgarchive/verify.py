@@ -1,4 +1,4 @@
-"""Checks that a backup in the archive is what was written there, without restoring it.
+"""Integrity check of a stored backup, without restoring it.
 
 Every object is read to its end, which checks its compression. Every file is compared with its checksum in
 ``backup_manifest``. The manifest of an increment is the server's own: it has no checksums for changed blocks in the
@@ -23,12 +23,12 @@ from pgarchive.sentinel import Backup
 
 
 def problems(archive: Archive, contents: Contents, backup: Backup, threads: int) -> Sequence[str]:
-    """What keeps this backup from being restored, one sentence each. Raises Unavailable."""
+    """Return one sentence for each problem that would prevent a restore. Raises Unavailable."""
     return [*_around(contents, backup), *_inside(archive, backup, threads)]
 
 
 def _around(contents: Contents, backup: Backup) -> Iterator[str]:
-    """Its chain and its WAL."""
+    """Check the backup's chain and WAL."""
     if contents.chain(backup) is None:
         yield f"{backup.name}: a backup that it is based on is gone"
     timeline = contents.timeline(backup.timeline)
@@ -38,15 +38,15 @@ def _around(contents: Contents, backup: Backup) -> Iterator[str]:
 
 
 def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
-    folder = BackupName.parse(backup.name).folder
+    directory = BackupName.parse(backup.name).directory
     try:
         checksums = {
-            entry.name: entry.checksum for entry in manifest.read(archive.store.read(f"{folder}/backup_manifest"))
+            entry.name: entry.checksum for entry in manifest.read(archive.store.read(f"{directory}/backup_manifest"))
         }
     except Missing:
         # WAL-G writes none.
         checksums = None
-    parts = [part.name for part in archive.store.listing(f"{folder}/tar_partitions").objects]
+    parts = [part.name for part in archive.store.listing(f"{directory}/tar_partitions").objects]
     endings = {"backup_label": incremental.reference(backup.parent)} if backup.parent else {}
     with ThreadPoolExecutor(threads, "verify") as pool:
         results = list(pool.map(lambda part: _part(archive, part, checksums, endings), parts))
@@ -66,7 +66,7 @@ def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
 def _part(
     archive: Archive, part: str, checksums: dict[str, int | None] | None, endings: Mapping[str, bytes]
 ) -> tuple[list[str], list[str]]:
-    """(faults, names of the files in it). ``endings``: what the manifest's checksum of a file covers in addition."""
+    """Return a part's errors and file names. ``endings`` are omitted suffixes that the checksums include."""
     damages: list[str] = []
     names: list[str] = []
     reader = tar.Reader(part, archive.codec.decode(part, archive.store.read(part)))

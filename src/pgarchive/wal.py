@@ -1,12 +1,11 @@
-"""WAL files into the archive and out of it.
+"""Archiving and fetching WAL files.
 
 Invariants:
 
-* ``push`` returns only when the archive has the file durably, with exactly this content;
-* nothing in the archive is ever replaced. A name that is taken is success when the content is equal (a repetition after
-  a crash), else ForeignContent: two clusters write to one place, and the older one keeps what it has. Of partial
-  segments the first one counts;
-* ``fetch`` puts a whole file in place, or none.
+* ``push`` returns only when exactly this content is durably archived.
+* An archived file is never replaced. Pushing identical content succeeds, as after a crash. Different content raises
+  ForeignContent, because two clusters write to one location. For partial segments, the first upload wins.
+* ``fetch`` creates its target atomically.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class WalArchive:
     def push(self, file: Path) -> None:
         """Archive a file of ``pg_wal`` under its name.
 
-        :raises Unavailable: the store did not take it; try again.
+        :raises Unavailable: the upload failed; try again.
         :raises ForeignContent: the archive has another file of this name.
         :raises OSError: the file cannot be read.
         """
@@ -52,8 +51,8 @@ class WalArchive:
         try:
             self._store.create(name, self._codec.encode(_pieces(file)))
         except AlreadyStored:
-            # A partial segment is what two members may both have left behind, cut off at different places. No recovery
-            # reads it: the newer timeline of each has the same WAL.
+            # Two members can leave the same partial segment with different lengths. Recovery never reads it, because
+            # each member's new timeline has the same WAL.
             if not file.name.endswith(".partial"):
                 self._compare(name, file)
 
@@ -63,11 +62,11 @@ class WalArchive:
             if self._is_equal(self._codec, name, file):
                 return
         except Damaged as error:
-            # Perhaps it was stored a moment before encryption was switched on.
+            # It may have been stored just before encryption was enabled.
             with contextlib.suppress(Damaged):
                 if self._is_equal(self._codec.without_encryption, name, file):
                     return
-            raise ForeignContent(f"{error}; it is in the way of a WAL file of this name in {self}") from None
+            raise ForeignContent(f"{error}; it blocks the WAL file with this name in {self}") from None
         beginning = next(self._codec.decode(name, self._store.read(name)), b"")
         raise ForeignContent(f"{name} in {self} has other content: {_origin(beginning, file)}. Nothing was replaced")
 
@@ -100,7 +99,7 @@ class WalArchive:
                 unfinished.unlink()
 
     def has(self, name: str) -> bool:
-        """Whether this file is archived. Raises Unavailable."""
+        """True if this file is archived. Raises Unavailable."""
         return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
 
     def require_answer(self, seconds: float) -> None:
@@ -110,7 +109,7 @@ class WalArchive:
         def ask() -> None:
             try:
                 with contextlib.suppress(Refused):
-                    self._store.stat(f"{WAL_DIRECTORY}/is-anybody-there")
+                    self._store.stat(f"{WAL_DIRECTORY}/availability-probe")
                 answer.set_result(None)
             except Exception as error:  # For the thread that waits.
                 answer.set_exception(error)
@@ -122,12 +121,12 @@ class WalArchive:
             raise Unavailable(f"{self} did not answer within {seconds:.0f} s") from None
 
     def has_backups(self) -> bool:
-        """Whether there is a base backup, from which WAL leads on. Raises Unavailable."""
+        """True if the archive has a base backup. Raises Unavailable."""
         return any(stored.name.endswith(SENTINEL_SUFFIX) for stored in self._store.listing(BACKUP_DIRECTORY).objects)
 
     def names(self, after: str = "") -> Iterator[str]:
         """The archived files whose names are greater than ``after``, sorted. Raises Unavailable."""
-        # After the folder's own name SeaweedFS 4.18 lists nothing.
+        # SeaweedFS 4.18 lists nothing if the offset is the directory's own name.
         for stored in self._store.tree(WAL_DIRECTORY, f"{WAL_DIRECTORY}/{after}" if after else ""):
             yield split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))[0]
 
@@ -140,7 +139,7 @@ class WalArchive:
 
 
 def open_archive(variables: Mapping[str, str]) -> WalArchive:
-    """The archive that ``variables`` name, for callers that ask again. Raises ConfigurationError."""
+    """Open the archive with short retries, for callers that retry themselves. Raises ConfigurationError."""
     return WalArchive(open_store(variables, SHORT_PATIENCE), codec_of(variables))
 
 
@@ -163,16 +162,16 @@ def _read_exactly(descriptor: int, count: int) -> bytes:
 
 
 def _origin(stored: bytes, file: Path) -> str:
-    """Whose files these are, as far as their first pages tell."""
+    """Explain a conflict by comparing the system identifiers of both files."""
     with file.open("rb") as local:
         theirs, ours = system_identifier(stored), system_identifier(local.read(_LONG_HEADER.size))
     if theirs is None or ours is None or theirs == ours:
         return "another server that came from the same cluster writes there, too"
-    return f"it is of the cluster with the system identifier {theirs}, this one has {ours}"
+    return f"it belongs to the cluster with the system identifier {theirs}, this one has {ours}"
 
 
 def system_identifier(segment: bytes) -> int | None:
-    """Of the cluster that wrote the segment with this beginning; None when it is not the beginning of a segment."""
+    """Return the system identifier from a segment's first page, or None if this is not a first page."""
     if len(segment) < _LONG_HEADER.size:
         return None
     _, flags, _, _, _, _, identifier = _LONG_HEADER.unpack_from(segment)

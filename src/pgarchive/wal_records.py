@@ -1,4 +1,4 @@
-"""Records in WAL segments, as far as a target of recovery needs them: ends of transactions, and restore points.
+"""A WAL parser for the records that can be recovery targets: commits, aborts and restore points.
 
 Pure. A segment has pages, each with a header; the records go on from page to page as if there were none. A record
 begins at a multiple of eight bytes and says its length. Layout: PostgreSQL's ``xlogrecord.h``, ``xlog_internal.h`` and
@@ -19,7 +19,7 @@ _PAGE_HEADER = struct.Struct("<HHIQI")
 _SHORT, _LONG = 24, 40
 """Bytes of a page's header; the first page of a segment has the long one."""
 _OVERWRITES = 0x08
-"""Flag of a page: the record that was to go on here was given up."""
+"""Page flag: the record that should continue here was abandoned."""
 
 _ALIGNMENT = 8
 _LENGTH = struct.Struct("<I")
@@ -37,7 +37,7 @@ _EPOCH = datetime(2000, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True)
-class Moment:
+class StopPoint:
     """The end of a transaction (``name`` is empty), or a restore point. ``lsn`` is where its record begins.
 
     ``transaction`` has 32 bits, and is 0 for one that was prepared.
@@ -68,7 +68,7 @@ class _Stretch:
 
 
 def _stretches(segment: Segment, content: bytes) -> Iterator[_Stretch]:
-    """One, but where a crashed server gave up a record: what follows is another one."""
+    """Split a segment wherever a crashed server abandoned a record. Usually there is one stretch."""
     start, remaining, pages = segment.start, 0, list[bytes]()
     for at in range(0, len(content), PAGE):
         _, flags, _, position, unfinished = _PAGE_HEADER.unpack_from(content, at)
@@ -90,29 +90,28 @@ def _header_length(at: int) -> int:
 
 
 def is_full(content: bytes) -> bool:
-    """Whether the WAL went on at once in the next segment: one that was closed before ends in zeros."""
+    """True if the segment was filled. One that was switched early ends in zeros."""
     return any(content[-512:])
 
 
 def has(segment: Segment, content: bytes, needle: bytes) -> bool:
-    """Whether the segment's records have these bytes: much faster than to read them all."""
+    """True if the segment's records contain these bytes. This is much faster than parsing them."""
     return any(needle in stretch.content for stretch in _stretches(segment, content))
 
 
-def moments(segments: Iterable[tuple[Segment, bytes]]) -> Iterator[Moment]:
-    """All moments in consecutive segments, in order. A record that begins before the first segment or ends after the
-    last one is left out."""
+def stop_points(segments: Iterable[tuple[Segment, bytes]]) -> Iterator[StopPoint]:
+    """Yield the stop points in consecutive segments, skipping records that are only partly within them."""
     unfinished: tuple[int, bytes] | None = None
     for segment, content in segments:
         for stretch in _stretches(segment, content):
             if unfinished and stretch.remaining:
                 position, beginning = unfinished
-                yield from _moment(position, beginning + stretch.content[: stretch.remaining])
+                yield from _stop_point(position, beginning + stretch.content[: stretch.remaining])
             unfinished = yield from _records(stretch)
 
 
 def last_record(segment: Segment, content: bytes) -> int | None:
-    """Where the last record begins that is whole in this segment; None when there is none."""
+    """Return the LSN of the segment's last complete record, or None."""
     last = None
     for stretch in _stretches(segment, content):
         for at, length in _extents(stretch):
@@ -121,14 +120,14 @@ def last_record(segment: Segment, content: bytes) -> int | None:
     return last
 
 
-def _records(stretch: _Stretch) -> Generator[Moment, None, tuple[int, bytes] | None]:
+def _records(stretch: _Stretch) -> Generator[StopPoint, None, tuple[int, bytes] | None]:
     """Returns position and beginning of the record that goes on in the next segment."""
     content = stretch.content
     for at, length in _extents(stretch):
         if at + length > len(content):
             return stretch.position(at), content[at:]
         if content[at + _MANAGER] in (_TRANSACTIONS, _LOG):
-            yield from _moment(stretch.position(at), content[at : at + length])
+            yield from _stop_point(stretch.position(at), content[at : at + length])
     return None
 
 
@@ -144,14 +143,14 @@ def _extents(stretch: _Stretch) -> Iterator[tuple[int, int]]:
         at += length + -length % _ALIGNMENT
 
 
-def _moment(position: int, record: bytes) -> Iterator[Moment]:
-    """Nothing for records of another kind."""
+def _stop_point(position: int, record: bytes) -> Iterator[StopPoint]:
+    """Yield the record's stop point, if it is one."""
     _, transaction, _, information, manager, _ = _RECORD.unpack_from(record)
     if manager == _TRANSACTIONS and information & _TRANSACTION_KIND in _ENDS:
-        yield Moment(position, _time(_data(record)), transaction)
+        yield StopPoint(position, _time(_data(record)), transaction)
     elif manager == _LOG and information & _LOG_KIND == _RESTORE_POINT:
         data = _data(record)
-        yield Moment(position, _time(data), name=data[8:].partition(b"\0")[0].decode("utf-8", "replace"))
+        yield StopPoint(position, _time(data), name=data[8:].partition(b"\0")[0].decode("utf-8", "replace"))
 
 
 def _data(record: bytes) -> bytes:

@@ -6,7 +6,7 @@ import pytest
 from obstore.exceptions import AlreadyExistsError, GenericError, PermissionDeniedError
 
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
-from pgarchive.store.errors import Elsewhere, NotSupported, Passing, UploadGone, meaning
+from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
 
 
 def answer(status: int, code: str = "") -> str:
@@ -23,22 +23,22 @@ def answer(status: int, code: str = "") -> str:
             FileNotFoundError("Bulk delete request failed for a: The specified blob does not exist. (code: 404)"),
             Missing,
         ),
-        (FileNotFoundError(answer(404)), Passing),
-        (FileNotFoundError(answer(404, "NoSuchBucket")), Passing),
-        (FileNotFoundError(answer(404, "ContainerNotFound")), Passing),
+        (FileNotFoundError(answer(404)), Transient),
+        (FileNotFoundError(answer(404, "NoSuchBucket")), Transient),
+        (FileNotFoundError(answer(404, "ContainerNotFound")), Transient),
         (FileNotFoundError(answer(404, "NoSuchUpload")), UploadGone),
         (AlreadyExistsError(answer(412, "PreconditionFailed")), AlreadyStored),
         (AlreadyExistsError(answer(409, "BlobAlreadyExists")), AlreadyStored),
-        (AlreadyExistsError(answer(409, "ConditionalRequestConflict")), Passing),
-        (GenericError(answer(503, "SlowDown")), Passing),
-        (GenericError(answer(429)), Passing),
-        (GenericError("HTTP error: error sending request"), Passing),
-        (PermissionDeniedError(answer(403, "ExpiredToken")), Passing),
+        (AlreadyExistsError(answer(409, "ConditionalRequestConflict")), Transient),
+        (GenericError(answer(503, "SlowDown")), Transient),
+        (GenericError(answer(429)), Transient),
+        (GenericError("HTTP error: error sending request"), Transient),
+        (PermissionDeniedError(answer(403, "ExpiredToken")), Transient),
         (PermissionDeniedError(answer(403, "AccessDenied")), Refused),
         (GenericError("DeleteObjects request failed for key a: no (code: AccessDenied)"), Refused),
         (GenericError(answer(403)), Refused),
         (GenericError(answer(400, "InvalidRequest")), Unavailable),
-        (GenericError("Received redirect without LOCATION\n\ninner: BareRedirect"), Elsewhere),
+        (GenericError("Received redirect without LOCATION\n\ninner: BareRedirect"), WrongRegion),
         (GenericError(answer(501, "NotImplemented")), NotSupported),
     ],
 )

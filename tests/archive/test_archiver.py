@@ -158,12 +158,12 @@ def test_what_was_loaded_ahead_goes_when_the_server_streams(standby: Path, monke
     ahead, deadline = standby.parent / "archiver" / "ahead", time.monotonic() + PATIENCE
     while not (ahead / WAITING[2]).exists():
         assert time.monotonic() < deadline
-    service.look()
+    service.check()
     assert (ahead / WAITING[2]).exists()
     monkeypatch.setattr(archiver_service, "IDLE", 0)
     while ahead.exists():
         # Others may be on their way still.
-        service.look()
+        service.check()
         assert time.monotonic() < deadline
 
 
@@ -209,10 +209,10 @@ def test_a_dead_archive_is_noticed_while_nothing_is_written(data: Path, no_store
     service = Service(data, no_store, Volume(data, may_give_up=False))
     for name in WAITING:
         ready(data, name).unlink()
-    service.look()
+    service.check()
     assert trouble.read(data) == {}, "no server runs"
     (data / "postmaster.pid").touch()
-    service.look()
+    service.check()
     assert "does not exist" in trouble.read(data)["problem"]
 
 

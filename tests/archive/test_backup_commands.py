@@ -48,7 +48,7 @@ def test_a_time_needs_a_zone() -> None:
 
 def test_notes_for_a_backup_are_json() -> None:
     assert policy_of({"WALG_SENTINEL_USER_DATA": '"nightly"'}).copy.user_data == "nightly"
-    with pytest.raises(ConfigurationError, match="WALG_SENTINEL_USER_DATA is no JSON"):
+    with pytest.raises(ConfigurationError, match="WALG_SENTINEL_USER_DATA is not valid JSON"):
         policy_of({"WALG_SENTINEL_USER_DATA": "nightly"})
 
 

@@ -158,17 +158,17 @@ def test_only_one_makes_a_backup_of_one_name(store: Store) -> None:
     archive, name = Archive(store, codec_of({})), BackupName("000000010000000000000002")
     with Draft(archive, name) as first:
         first.part(lambda _: iter([tar.END]))
-        names = [stored.name for stored in store.tree(name.folder)]
-        with pytest.raises(AlreadyStored, match=f"{socket.gethostname()} makes {name}"), Draft(archive, name):
+        names = [stored.name for stored in store.tree(name.directory)]
+        with pytest.raises(AlreadyStored, match=f"{socket.gethostname()} is writing {name}"), Draft(archive, name):
             pass
-        assert [stored.name for stored in store.tree(name.folder)] == names
-    assert list(store.tree(name.folder)) == []
+        assert [stored.name for stored in store.tree(name.directory)] == names
+    assert list(store.tree(name.directory)) == []
 
 
 def test_a_backup_that_was_given_up_is_made_anew(tmp_path: Path) -> None:
     archive, name = open_archive({"WALG_FILE_PREFIX": str(tmp_path)}), BackupName("000000010000000000000002")
     for left in ("maker", "tar_partitions/part_007.tar.lz4"):
-        archive.store.write(f"{name.folder}/{left}", [b"."])
-        os.utime(tmp_path / name.folder / left, (0, 0))
+        archive.store.write(f"{name.directory}/{left}", [b"."])
+        os.utime(tmp_path / name.directory / left, (0, 0))
     with Draft(archive, name):
-        assert [stored.name for stored in archive.store.tree(name.folder)] == [f"{name.folder}/maker"]
+        assert [stored.name for stored in archive.store.tree(name.directory)] == [f"{name.directory}/maker"]

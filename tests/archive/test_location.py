@@ -190,13 +190,14 @@ def test_the_region_may_be_part_of_the_address() -> None:
     assert locate({**S3, "AWS_ENDPOINT": "https://minio"}).options["region"] == "us-east-1"
 
 
-ELSEWHERE = moved("eu-central-1")
-MALFORMED = replace(ELSEWHERE, status=400, code="AuthorizationHeaderMalformed")
+WRONG_REGION = moved("eu-central-1")
+MALFORMED = replace(WRONG_REGION, status=400, code="AuthorizationHeaderMalformed")
 """MinIO's answer."""
 
 
 @pytest.mark.parametrize(
-    ("fault", "region", "size"), [(ELSEWHERE, "", 1), (ELSEWHERE, "us-west-2", 20 << 20), (MALFORMED, "", 20 << 20)]
+    ("fault", "region", "size"),
+    [(WRONG_REGION, "", 1), (WRONG_REGION, "us-west-2", 20 << 20), (MALFORMED, "", 20 << 20)],
 )
 def test_a_bucket_is_found_in_its_region(
     scripted: tuple[ScriptedStore, dict[str, str]], fault: Fault, region: str, size: int

@@ -28,7 +28,7 @@ def test_schedules_that_cron_reads(text: str) -> None:
 def test_schedules_that_are_none(text: str) -> None:
     error = problem("BACKUP_SCHEDULE", text)
     assert error is not None
-    assert "write five fields" in error.cure
+    assert "write five fields" in error.fix
 
 
 def test_a_pause_may_have_a_fraction() -> None:

@@ -14,7 +14,7 @@ from pgarchive.codec import codec_of
 from pgarchive.contents import Contents
 from pgarchive.names import Segment
 from pgarchive.removal import remove
-from pgarchive.retention import Deletion, Policy, expire, keep, restorable, rubbish
+from pgarchive.retention import Deletion, Policy, expire, garbage, keep, restorable
 from pgarchive.sentinel import Backup
 from pgarchive.store import Store
 
@@ -131,8 +131,8 @@ def test_wal_of_an_older_timeline_goes_when_no_backup_leads_there() -> None:
 
 def test_an_unfinished_backup_is_rubbish_after_a_day() -> None:
     directories = {"old": time_of(0), "young": time_of(20), "complete": time_of(0), "just made": time_of(30)}
-    assert rubbish(directories, {"complete", "just made"}) == ["old"]
-    assert rubbish({}, ()) == []
+    assert garbage(directories, {"complete", "just made"}) == ["old"]
+    assert garbage({}, ()) == []
 
 
 def test_a_segment_that_arrives_during_the_deletion_stays(store: Store) -> None:

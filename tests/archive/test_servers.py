@@ -109,11 +109,11 @@ def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str
     """The former primary dies with three segments unsent; a restore to the end of the archive has each row."""
     with place(MAJOR) as first, place(MAJOR) as second, place(MAJOR) as restored, ExitStack() as archivers:
         initialise(first)
-        former, promoted, reader = (Pod(database, variables) for database in (first, second, restored))
+        previous, promoted, reader = (Pod(database, variables) for database in (first, second, restored))
         if with_archivers:
-            for pod in (former, promoted, reader):
+            for pod in (previous, promoted, reader):
                 archivers.enter_context(pod.archiver())
-        first.start(**former.settings)
+        first.start(**previous.settings)
         with first.connect() as connection:
             connection.execute("CREATE TABLE event (n int)")
         clone(first, restored, "-X", "none")

@@ -1,8 +1,8 @@
-"""The process that archives for one PostgreSQL server, and loads ahead when that server restores.
+"""The daemon that archives and prefetches WAL for one PostgreSQL server.
 
-PostgreSQL asks for one WAL file at a time. The first question makes the archiver send all that wait (``sender``), and
-what is stored gets a mark that ``archive_command`` looks for first, so that the next questions cost a ``test -e``.
-While it restores, the following segments are loaded before they are asked for (``loader``).
+PostgreSQL requests one WAL file at a time. The first request makes the archiver upload all ready files (``sender``).
+Each stored file gets a marker that ``archive_command`` checks first, so later requests cost only a ``test -e``. During
+recovery, the next segments are prefetched (``loader``).
 
-Nothing depends on this process: without it the client (``ask``) runs the same work by itself, more slowly.
+The daemon is optional. Without it, the client (``ask``) does the same work more slowly.
 """

@@ -1,12 +1,10 @@
-"""PostgreSQL's question to the archiver, as a program: ``ask.py SOCKET ENVIRONMENT push PATH | fetch NAME TARGET``.
+"""The archiver's client: ``ask.py SOCKET ENVIRONMENT push PATH | fetch NAME TARGET``.
 
-It runs once per WAL file, with ``python -I -S`` and built-in modules only, which takes 10 ms. When there is no
-archiver, or it does not answer, the same work is done here, by ``pgarchive`` with the variables of the folder
-ENVIRONMENT.
+PostgreSQL runs it once per WAL file. With ``python -I -S`` and only built-in modules, that takes 10 ms. If the archiver
+does not respond, the client runs ``pgarchive`` with the variables in the directory ENVIRONMENT.
 
-Exit status of a push: 0 or 1. Of a fetch: 1 when the archive has no such file. When it is not known whether there is
-one, recovery must not end early: 255 stops a server that recovers to a target; a standby gets 1, it goes on by
-streaming.
+A push exits with 0 or 1. A fetch exits with 1 if the archive has no such file. If that is unknown, recovery must not
+end early: 255 stops a server in targeted recovery, while a standby gets 1 and falls back to streaming.
 """
 
 import _socket
@@ -15,17 +13,17 @@ import sys
 
 LONGEST_ANSWER = 4096
 PATIENCE = 900.0
-"""Seconds; longer than the archiver takes for anything."""
+"""Timeout in seconds, longer than any operation of the archiver."""
 
 
 def is_restoring() -> bool:
-    """Whether the server in this folder ends its recovery when it finds no more WAL."""
+    """True if the server in the current directory ends recovery when it finds no more WAL."""
     files = posix.listdir()
     return "recovery.signal" in files and "standby.signal" not in files
 
 
 def ask(socket: str, question: str) -> str:
-    """The answer; empty when there is none."""
+    """Send a request. Return the response, or '' if there is none."""
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     try:
         connection.settimeout(PATIENCE)
@@ -37,7 +35,7 @@ def ask(socket: str, question: str) -> str:
 
 
 def main(socket: str, environment: str, verb: str, *arguments: str) -> int:
-    """Returns the exit status, or turns into ``pgarchive``."""
+    """Return the exit status, or exec ``pgarchive`` if the archiver does not respond."""
     restoring = verb == "fetch" and is_restoring()
     if verb == "push":
         question = f"push {arguments[0].rpartition('/')[2]}"

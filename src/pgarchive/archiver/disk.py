@@ -1,9 +1,9 @@
-"""What happens when WAL that cannot be archived fills the volume.
+"""Policy for a volume that fills up with WAL that cannot be archived.
 
-By default nothing is given up: PostgreSQL keeps all WAL and stops when the volume is full. With the policy
-``sacrifice-archive`` the server goes on instead: WAL is confirmed without being stored, the archive has a hole that no
-restore can pass, and a file beside the data asks for a new base backup. A standby always goes on: the primary has the
-same WAL, and the file counts only after a promotion.
+By default PostgreSQL keeps all WAL and stops when the volume is full. With ``sacrifice-archive`` it keeps running: WAL
+is acknowledged without being stored. That leaves a gap that no restore can cross, so a file next to the data directory
+requests a new base backup. A standby always discards WAL, because the primary has it too; its request takes effect only
+after a promotion.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ logger = logging.getLogger(__name__)
 VARIABLE = "PGARCHIVE_FULL_VOLUME"
 KEEP, SACRIFICE = "keep-archive", "sacrifice-archive"
 FULL = 0.95
-"""Share of the volume in use from which on WAL is given up."""
+"""Fraction of the volume in use at which WAL is discarded."""
 STATE = "archiver"
-"""Folder beside the data: what was loaded ahead, and whether a base backup is wanted."""
+"""Directory next to the data directory, for prefetched WAL and the backup request."""
 BACKUP_REQUEST = "backup-wanted"
 
 
 @dataclass(frozen=True)
 class Volume:
-    """The volume with the WAL of this data folder."""
+    """The volume with the WAL of this data directory."""
 
     data: Path
     may_give_up: bool
@@ -44,24 +44,21 @@ class Volume:
         return cls(data, policy == SACRIFICE)
 
     def gives_up(self, *, standby: bool) -> bool:
-        """Whether WAL that is not archived has to go now: that is allowed here, and the volume is nearly full."""
+        """True if unarchived WAL must be discarded: that is allowed, and the volume is nearly full."""
         if not (self.may_give_up or standby):
             return False
         volume = os.statvfs(self.data / "pg_wal")
-        # As PostgreSQL sees it, for which what is reserved for root is not there.
+        # PostgreSQL cannot use the blocks that are reserved for root.
         usable = volume.f_blocks - volume.f_bfree + volume.f_bavail
         return volume.f_bavail <= (1 - self.full) * usable
 
     def give_up(self, name: str, reason: object) -> None:
-        """Note durably that this file is confirmed without being in the archive, and ask for a base backup."""
+        """Record durably that this file is acknowledged without being archived, and request a base backup."""
         request_backup(self.data, f"{name} was given up, because the volume is nearly full: {reason}")
 
 
 def request_backup(data: Path, reason: str) -> None:
-    """Ask for a base backup as soon as the store takes one: the archive has a hole, and no restore passes it.
-
-    Whoever has made a backup removes the file.
-    """
+    """Request a base backup because the archive has a gap. The process that takes it removes the request."""
     state = data.parent / STATE
     state.mkdir(parents=True, exist_ok=True)
     with (state / BACKUP_REQUEST).open("a") as file:

@@ -1,7 +1,7 @@
-"""WAL files on their way back, the following ones loaded before they are asked for.
+"""WAL download with prefetching.
 
-Invariant: what was loaded ahead is served only while this process remembers having loaded it from its own archive. A
-file that another process left in the folder is never used. That a file is missing is never remembered: it may come.
+Invariant: a prefetched file is served only if this process fetched it from its own archive. Files left by another
+process are never used. A miss is never cached, because the file may still arrive.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ from pgarchive.wal import WalArchive
 
 THREADS = 4
 AHEAD = 8
-"""Segments that are loaded ahead, and fewer of larger ones: what is kept is at most this many times 16 MB."""
+"""Number of 16 MB segments to prefetch. With larger segments, fewer are prefetched."""
 KEPT = AHEAD * (16 << 20)
 
 
 class Loader:
-    """Loads for one server. ``folder`` is its own; it should be in the file system of the data folder."""
+    """Fetches WAL for one server. It owns ``directory``, which should be on the data directory's file system."""
 
-    def __init__(self, archive: WalArchive, folder: Path) -> None:
-        self._archive, self._folder = archive, folder
+    def __init__(self, archive: WalArchive, directory: Path) -> None:
+        self._archive, self._directory = archive, directory
         self._threads = ThreadPoolExecutor(THREADS, "loader")
         self._loading: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
         self.clear()
 
     def fetch(self, name: str, target: Path) -> None:
-        """As ``WalArchive.fetch``. Loads ahead for a server that restores one segment after the other.
+        """Like ``WalArchive.fetch``, but also prefetch the next segments.
 
-        ``pg_rewind`` asks, too, with the file's own name as the target; it wants single files.
+        Nothing is prefetched for ``pg_rewind``, which is recognized by a target with the file's own name.
         """
         if not is_segment(name) or target.name == name:
             self._archive.fetch(name, target)
@@ -46,12 +46,12 @@ class Loader:
         self._load_ahead(name, target.stat().st_size)
 
     def clear(self) -> None:
-        """Forget and remove everything that was loaded ahead."""
+        """Discard all prefetched files."""
         with self._lock:
             for loading in self._loading.values():
                 loading.cancel()
             self._loading.clear()
-            shutil.rmtree(self._folder, ignore_errors=True)
+            shutil.rmtree(self._directory, ignore_errors=True)
 
     def _take(self, name: str, target: Path) -> bool:
         """Move the loaded file into place; False when there is none, or it could not be loaded."""
@@ -61,7 +61,7 @@ class Loader:
             return False
         try:
             loading.result()
-            shutil.move(self._folder / name, target)
+            shutil.move(self._directory / name, target)
         except (ArchiveError, OSError):
             return False
         return True
@@ -70,14 +70,16 @@ class Loader:
         segment = Segment.parse(name, size)
         following = [str(segment.plus(count)) for count in range(1, 1 + max(1, min(AHEAD, KEPT // size)))]
         with self._lock:
-            for former in set(self._loading) - set(following):
-                self._loading.pop(former).add_done_callback(partial(self._remove, former))
-            self._folder.mkdir(parents=True, exist_ok=True)
-            for wanted in following:
-                loading = self._loading.get(wanted)
+            for previous in set(self._loading) - set(following):
+                self._loading.pop(previous).add_done_callback(partial(self._remove, previous))
+            self._directory.mkdir(parents=True, exist_ok=True)
+            for desired in following:
+                loading = self._loading.get(desired)
                 if loading is None or (loading.done() and loading.exception()):
-                    self._loading[wanted] = self._threads.submit(self._archive.fetch, wanted, self._folder / wanted)
+                    self._loading[desired] = self._threads.submit(
+                        self._archive.fetch, desired, self._directory / desired
+                    )
 
     def _remove(self, name: str, _: Future[None]) -> None:
         with contextlib.suppress(OSError):
-            (self._folder / name).unlink()
+            (self._directory / name).unlink()

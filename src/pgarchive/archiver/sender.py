@@ -1,12 +1,12 @@
-"""WAL files on their way into the archive, several at once.
+"""Parallel WAL upload.
 
 Invariants:
 
-* a file is marked after the archive has it, never before;
-* the archive has no WAL of a timeline whose history it lacks: a restore would not find it, or would mix it with that of
-  another member which was promoted to the same number.
+* A file is marked only after it is in the archive.
+* A timeline's history file is archived before its WAL. Otherwise a restore would miss that WAL, or mix it with WAL of
+  another member that was promoted to the same timeline number.
 
-What was sent ahead and failed is not an error: it is asked for later, and then sent again.
+A failed speculative upload is not an error. It is retried when PostgreSQL requests the file.
 """
 
 from __future__ import annotations
@@ -24,33 +24,33 @@ logger = logging.getLogger(__name__)
 
 THREADS = 4
 AHEAD = 64
-"""Files that are sent because one was asked for."""
+"""Maximum number of files that one request starts to upload."""
 LAST_CHANCE = 5.0
-"""Seconds that a server which was told to stop waits for its archive, however often it asks."""
+"""Total seconds that a server waits for the archive during shutdown."""
 PAUSE = 0.25
-"""Seconds between looks whether the server stops."""
+"""Seconds between checks for a shutdown."""
 
 
 class Sender:
-    """Sends what one server wants to have archived."""
+    """Uploads the WAL of one server."""
 
-    def __init__(self, archive: WalArchive, folder: WalDirectory) -> None:
-        self._archive, self._folder = archive, folder
+    def __init__(self, archive: WalArchive, directory: WalDirectory) -> None:
+        self._archive, self._directory = archive, directory
         self._threads = ThreadPoolExecutor(THREADS, "sender")
         self._sending: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
 
     def push(self, name: str) -> None:
-        """Wait until the archive has this file; meanwhile others that wait are sent, too.
+        """Wait until this file is archived, and upload other ready files in parallel.
 
         Raises ArchiveError or OSError.
         """
-        if self._folder.is_marked(name):
+        if self._directory.is_marked(name):
             return
         sending = self._start(name)
         self._send_ahead()
         while not wait([sending], timeout=PAUSE).done:
-            if (self._folder.stopping_for() or 0) > LAST_CHANCE:
+            if (self._directory.stopping_for() or 0) > LAST_CHANCE:
                 raise Postponed(f"{name} is not archived yet; the server stops, and asks again after its next start")
         try:
             sending.result()
@@ -58,11 +58,11 @@ class Sender:
             raise Unavailable(f"{name} was not sent: {self._archive} took none of the files before it") from None
 
     def _send_ahead(self) -> None:
-        waiting = self._folder.waiting()
-        self._folder.forget(but=frozenset(waiting))
+        waiting = self._directory.waiting()
+        self._directory.forget(but=frozenset(waiting))
         histories = [name for name in waiting if is_history(name)]
         for name in histories or waiting[:AHEAD]:
-            if not (self._folder.is_marked(name) or self._folder.is_outdated(name)):
+            if not (self._directory.is_marked(name) or self._directory.is_outdated(name)):
                 self._start(name)
 
     def _start(self, name: str) -> Future[None]:
@@ -74,8 +74,8 @@ class Sender:
 
     def _send(self, name: str) -> None:
         try:
-            self._archive.push(self._folder.path / name)
-            self._folder.mark(name)
+            self._archive.push(self._directory.path / name)
+            self._directory.mark(name)
         except (ArchiveError, OSError) as error:
             logger.warning("%s is not archived: %s", name, error)
             self._give_up_the_queue()
@@ -85,7 +85,7 @@ class Sender:
                 self._sending.pop(name, None)
 
     def _give_up_the_queue(self) -> None:
-        """What waits for a thread would fail as well, and keep the next question waiting."""
+        """Cancel queued uploads, which would fail too and delay the next request."""
         with self._lock:
             for name, sending in list(self._sending.items()):
                 if sending.cancel():

@@ -1,8 +1,7 @@
-"""The archiver's socket: one question per connection, answered when it is done.
+"""The archiver's socket server, with one request per connection. ``ask`` is the client.
 
-A question is ``push NAME``, ``fetch NAME TARGET`` or ``restore NAME TARGET`` (fetch, and wait long for a store that
-does not answer). The answer is a digit and a message: 0 done, 1 the archive has no such file, 2 failed. ``ask`` is the
-client.
+A request is ``push NAME``, ``fetch NAME TARGET`` or ``restore NAME TARGET`` (a fetch with long retries). The response
+is a digit and a message: 0 for success, 1 if the archive has no such file, 2 for failure.
 """
 
 from __future__ import annotations
@@ -21,8 +20,8 @@ from pgarchive.errors import ArchiveError, Missing
 logger = logging.getLogger(__name__)
 
 LONGEST_QUESTION = 4096
-LOOK = 30.0
-"""Seconds between looks at the archive while nobody asks."""
+CHECK_INTERVAL = 30.0
+"""Seconds between background checks of the archive."""
 
 
 class Server(socketserver.ThreadingUnixStreamServer):
@@ -41,14 +40,14 @@ class Server(socketserver.ThreadingUnixStreamServer):
             os.umask(previous)
 
     def watch(self) -> None:
-        """Look at the archive from time to time, in a thread of its own."""
+        """Check the archive periodically in a background thread."""
 
-        def look() -> None:
+        def check() -> None:
             while True:
-                time.sleep(LOOK)
-                self.service.look()
+                time.sleep(CHECK_INTERVAL)
+                self.service.check()
 
-        threading.Thread(target=look, daemon=True, name="watch").start()
+        threading.Thread(target=check, daemon=True, name="watch").start()
 
 
 class _Handler(socketserver.BaseRequestHandler):
@@ -57,7 +56,7 @@ class _Handler(socketserver.BaseRequestHandler):
     def handle(self) -> None:
         question = self.request.recv(LONGEST_QUESTION).decode()
         answer = _answer(self.server.service, question)
-        # A client that has gone asks again.
+        # A client that has disconnected will retry.
         with contextlib.suppress(OSError):
             self.request.sendall(answer.encode())
 
@@ -71,12 +70,12 @@ def _answer(service: Service, question: str) -> str:
         elif verb in ("fetch", "restore"):
             service.fetch(name, Path(target), patiently=verb == "restore")
         else:
-            return f"2unknown question {verb!r}"
+            return f"2unknown request {verb!r}"
     except Missing as error:
         return f"1{error}"
     except (ArchiveError, OSError) as error:
         return f"2{error}"
     except Exception:
         logger.exception("cannot answer %r", question)
-        return "2the archiver failed; its log says where"
+        return "2the archiver failed; see its log"
     return "0"

@@ -1,6 +1,6 @@
-"""What the archiver does for one PostgreSQL server.
+"""The archiver's operations for one PostgreSQL server.
 
-``Service`` is for the process that stays; ``push_one`` does the same for a single file when there is no such process.
+The daemon uses ``Service``. Without the daemon, ``push_one`` and ``fetch_one`` handle a single file.
 """
 
 from __future__ import annotations
@@ -23,17 +23,20 @@ from pgarchive.wal import WalArchive, open_archive
 logger = logging.getLogger(__name__)
 
 PATIENCE = 600.0
-"""Seconds for which a restore waits for a store that does not answer, before it is given up."""
+"""Seconds that a restore waits for an unavailable store."""
 PAUSE = 5.0
 PATIENCE_OF_STANDBY = 5.0
-"""Seconds for which a standby waits for a silent store. It can stream; and PostgreSQL asks for several files before it
-takes connections, or is promoted."""
-BELIEVED = 10.0
-"""Seconds until a standby has the store asked again whether it answers."""
+"""Seconds that a standby waits for an unresponsive store.
+
+This is short because a standby can stream instead, and requests several files before it accepts connections or is
+promoted.
+"""
+PROBE_INTERVAL = 10.0
+"""Seconds for which a standby caches the store's availability."""
 
 
 def patient(load: Callable[[], None], seconds: float) -> None:
-    """Repeat until the store answers, for that long; then raise Unavailable."""
+    """Retry ``load`` for up to ``seconds``, then raise Unavailable."""
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -47,7 +50,7 @@ def patient(load: Callable[[], None], seconds: float) -> None:
 
 @contextlib.contextmanager
 def reporting(data: Path) -> Iterator[None]:
-    """Note for others how a try to reach the archive ended. A standby says nothing: the primary archives."""
+    """Record whether the block could reach the archive. A standby records no failures; the primary archives."""
     is_standby = (data / "standby.signal").exists()
     try:
         yield
@@ -59,49 +62,55 @@ def reporting(data: Path) -> Iterator[None]:
 
 
 IDLE = 300.0
-"""Seconds without a question for WAL after which what was loaded ahead goes: the server streams."""
+"""Seconds without a fetch after which the server is assumed to stream, and prefetched files are removed."""
 
 
 class Service:
-    """For the server with this data folder, which need not exist yet."""
+    """Archives and fetches WAL for a data directory, which need not exist yet."""
 
     def __init__(self, data: Path, archive: WalArchive, volume: Volume) -> None:
-        self._folder = WalDirectory(data, str(archive))
-        self._folder.forget_all()
+        self._directory = WalDirectory(data, str(archive))
+        self._directory.forget_all()
         self._data, self._archive = data, archive
         self._volume = volume
-        self._sender = Sender(archive, self._folder)
+        self._sender = Sender(archive, self._directory)
         self._loader = Loader(archive, data.parent / STATE / "ahead")
         self._fetched = time.monotonic()
-        self._asked = -BELIEVED
+        self._asked = -PROBE_INTERVAL
         self._silence: Unavailable | None = None
 
     @classmethod
     def of(cls, data: Path, variables: Mapping[str, str]) -> Service:
-        """With the archive and the policy that ``variables`` name. Raises ConfigurationError."""
+        """Create the service that ``variables`` configure. Raises ConfigurationError."""
         return cls(data, open_archive(variables), Volume.of(data, variables))
 
     def push(self, name: str) -> None:
-        """Returns when PostgreSQL may forget this file of its ``pg_wal``. Raises ArchiveError or OSError."""
-        if len(self._folder.waiting()) > AHEAD and self._volume.gives_up(standby=self._folder.is_standby()):
+        """Return once PostgreSQL may recycle this file. Raises ArchiveError or OSError."""
+        if len(self._directory.waiting()) > AHEAD and self._volume.gives_up(standby=self._directory.is_standby()):
             self._volume.give_up(name, "the store takes WAL more slowly than it is written")
             return
         try:
             with reporting(self._data):
-                if not is_settled(self._archive, self._folder, name):
+                if not is_settled(self._archive, self._directory, name):
                     self._sender.push(name)
         except Unavailable as error:
             # It may have been promoted meanwhile.
-            if not self._volume.gives_up(standby=self._folder.is_standby()):
+            if not self._volume.gives_up(standby=self._directory.is_standby()):
                 raise
             self._volume.give_up(name, error)
 
-    def look(self) -> None:
-        """Remove what was loaded ahead for nothing. Notice a dead archive although nobody asks: an idle server may
-        write no WAL for half an hour."""
+    def check(self) -> None:
+        """Remove unused prefetched files and probe the archive.
+
+        An idle server may write no WAL for half an hour, so an outage would otherwise go unnoticed.
+        """
         if time.monotonic() > self._fetched + IDLE:
             self._loader.clear()
-        if (self._data / "postmaster.pid").exists() and not self._folder.is_standby() and not self._folder.waiting():
+        if (
+            (self._data / "postmaster.pid").exists()
+            and not self._directory.is_standby()
+            and not self._directory.waiting()
+        ):
             with contextlib.suppress(ArchiveError, OSError), reporting(self._data):
                 self._archive.has_backups()
 
@@ -113,7 +122,7 @@ class Service:
         patient(lambda: self._loader.fetch(name, target), PATIENCE if patiently else 0)
 
     def _require_answer(self) -> None:
-        if time.monotonic() > self._asked + BELIEVED:
+        if time.monotonic() > self._asked + PROBE_INTERVAL:
             try:
                 self._archive.require_answer(PATIENCE_OF_STANDBY)
                 self._silence = None
@@ -141,6 +150,6 @@ def push_one(file: Path, variables: Mapping[str, str]) -> None:
 
 
 def fetch_one(name: str, target: Path, variables: Mapping[str, str], *, patiently: bool) -> None:
-    """``Service.fetch`` without loading others ahead."""
+    """``Service.fetch`` without prefetching."""
     archive = open_archive(variables)
     patient(lambda: archive.fetch(name, target), PATIENCE if patiently else 0)

@@ -1,6 +1,6 @@
-"""What PostgreSQL is told, so that it asks the archiver.
+"""The ``archive_command`` and ``restore_command`` that call the archiver.
 
-Both commands run in the data folder. ``%f`` is the file's name, ``%p`` its path or target.
+Both commands run in the data directory. ``%f`` is the file's name, ``%p`` its path or target.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pgarchive.archiver.wal_directory import marks_directory
 
 
 def archive_command(location: str, socket: Path, environment: Path) -> str:
-    """``location`` is ``str`` of the store, ``environment`` the folder with the archive's variables."""
+    """``location`` is ``str`` of the store, ``environment`` the directory with the archive's variables."""
     return f"test -e {marks_directory(location)}/%f || exec {_ask(socket, environment)} push %p"
 
 

@@ -1,13 +1,12 @@
-"""WAL that a standby has, and the archive perhaps not.
+"""Archiving on a standby.
 
-When a primary dies, the WAL that it had not archived yet must not be missing for ever, or no restore passes it. Its
-standbys have that WAL. But with ``archive_mode = on`` PostgreSQL removes it from a standby at any checkpoint, the
-latest during its promotion. So all members run with ``archive_mode = always``: a standby, too, keeps each file until it
-is told that the file is archived.
+If a primary fails, the WAL that it had not yet archived leaves a gap that no restore can cross. Its standbys have that
+WAL, but with ``archive_mode = on`` they remove it at a checkpoint, at the latest during promotion. All members
+therefore use ``archive_mode = always``, so that a standby keeps each file until it is acknowledged.
 
-Invariant: a standby hears that when the archive has the file, whoever sent it. It leaves the work to the primary, and
-sends by itself what is missing for a minute: the primary cannot reach the store, or is dead. After its promotion it
-sends at once.
+Invariant: a standby's file is acknowledged once it is in the archive, whichever member uploaded it. The standby uploads
+a file itself if it is still missing after a minute: the primary is down or cannot reach the store. After a promotion it
+uploads immediately.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ from pgarchive.errors import Postponed
 from pgarchive.wal import WalArchive
 
 FOR_PRIMARY = 60.0
-"""Seconds that the primary has for a file, from the moment at which the standby had it whole."""
+"""Seconds that the primary has to archive a file after the standby has received all of it."""
 SHORTEST_PAUSE, LONGEST_PAUSE = 0.25, 5.0
-"""Seconds between looks into the archive."""
+"""Seconds between checks of the archive."""
 
 
-def is_settled(archive: WalArchive, folder: WalDirectory, name: str) -> bool:
+def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
     """True if this server may forget the file without sending it. On a standby, waits for the primary.
 
     A server that does not run has no primary: before ``pg_rewind``, Patroni archives what only this member may have,
@@ -33,20 +32,20 @@ def is_settled(archive: WalArchive, folder: WalDirectory, name: str) -> bool:
     :raises Unavailable: it is not known; PostgreSQL keeps the file and asks again.
     :raises Postponed: the server stops.
     """
-    if folder.is_restoring() or folder.is_outdated(name):
+    if directory.is_restoring() or directory.is_outdated(name):
         # What a restore reads comes from an archive, perhaps of another cluster.
         return True
-    pause, next_look = SHORTEST_PAUSE, 0.0
-    while folder.is_standby() and folder.is_running():
-        if folder.is_stopping():
+    pause, next_check = SHORTEST_PAUSE, 0.0
+    while directory.is_standby() and directory.is_running():
+        if directory.is_stopping():
             raise Postponed(f"{name} is left to the primary; this standby stops")
-        if time.monotonic() >= next_look:
+        if time.monotonic() >= next_check:
             if archive.has(name):
                 return True
-            if time.time() > folder.waits_since(name) + FOR_PRIMARY:
-                # Without a base backup WAL is worth nothing: so in a standby cluster, whose source has the archive.
+            if time.time() > directory.waits_since(name) + FOR_PRIMARY:
+                # WAL is useless without a base backup, as in a standby cluster whose source has the archive.
                 return not archive.has_backups()
-            next_look = time.monotonic() + pause
+            next_check = time.monotonic() + pause
             pause = min(2 * pause, LONGEST_PAUSE)
         # A promotion is noticed at once.
         time.sleep(SHORTEST_PAUSE)

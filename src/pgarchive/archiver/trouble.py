@@ -1,7 +1,7 @@
-"""What keeps WAL from being archived, in a file beside the data, for whoever watches the server.
+"""The status file that reports why WAL is not being archived.
 
-The file is there as long as the trouble lasts, and is written anew only when it says something new: others are woken by
-its changes.
+It exists next to the data directory while the failure lasts. It is rewritten only when its content changes, because
+each change wakes its watchers.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ _STEP = timedelta(minutes=10)
 
 
 def note(data: Path, problem: object) -> None:
-    """WAL of this data folder is not archived, because of ``problem``."""
+    """Record that archiving fails with ``problem``."""
     file = data.parent / STATE / TROUBLE
-    former = read(data)
+    previous = read(data)
     now = datetime.now(UTC)
-    trouble = {"since": former.get("since") or _text(now), "problem": str(problem)}
+    trouble = {"since": previous.get("since") or _text(now), "problem": str(problem)}
     if full := full_at(data, now):
         trouble["full"] = _text(full)
-    if trouble != former:
+    if trouble != previous:
         file.parent.mkdir(parents=True, exist_ok=True)
         unfinished = file.with_suffix(f".{os.getpid()}")
         unfinished.write_text(json.dumps(trouble))
@@ -35,12 +35,12 @@ def note(data: Path, problem: object) -> None:
 
 
 def end(data: Path) -> None:
-    """WAL is archived again."""
+    """Record that archiving works again."""
     (data.parent / STATE / TROUBLE).unlink(missing_ok=True)
 
 
 def read(data: Path) -> dict[str, Any]:
-    """``since``, ``problem`` and perhaps ``full``, when the volume will be full; empty while all is well."""
+    """Return ``since``, ``problem`` and optionally ``full`` (when the volume fills up); empty if archiving works."""
     try:
         trouble = json.loads((data.parent / STATE / TROUBLE).read_text())
     except (OSError, ValueError):
@@ -49,8 +49,10 @@ def read(data: Path) -> dict[str, Any]:
 
 
 def full_at(data: Path, now: datetime) -> datetime | None:
-    """When the WAL that waits will have filled the volume, if it goes on as it did; None when there is too little to
-    tell. Rounded, so that it does not change with each look."""
+    """Estimate when unarchived WAL will fill the volume at the current rate; None without enough data.
+
+    The result is rounded so that it stays stable between checks.
+    """
     wal = data / "pg_wal"
     files = list((wal / "archive_status").glob(f"*{READY}"))
     waiting = [file.stat().st_mtime for file in files]
@@ -61,7 +63,7 @@ def full_at(data: Path, now: datetime) -> datetime | None:
     seconds = volume.f_bavail * volume.f_frsize / per_second
     if seconds > timedelta(days=30).total_seconds():
         return None
-    # The further away, the rougher.
+    # Round distant estimates more coarsely.
     step = max(_STEP.total_seconds(), seconds // 10)
     return datetime.fromtimestamp((now.timestamp() + seconds) // step * step, UTC)
 

@@ -1,9 +1,9 @@
-"""``pg_wal`` as the archiver sees it: what waits, and the marks of what is stored.
+"""The archiver's view of ``pg_wal``: ready files, and markers for stored ones.
 
-Invariant: a mark says that the archive at this location has this file of this data folder. So marks are below
-``pg_wal``, where they vanish with the data and no base backup copies them; their folder is named after the location;
-and an archiver that starts removes them all, because a copied volume may belong to another cluster now. Only whole
-segments are marked: nothing else has content that never changes under its name.
+Invariant: a marker means that the archive at this location has this file of this data directory. Markers are kept under
+``pg_wal``, so they are deleted with the data and excluded from base backups. Their directory is named after the
+location. The archiver removes them all at startup, because a copied volume may now belong to another cluster. Only
+complete segments are marked, since only their content is immutable.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ _TIMELINE = struct.Struct("<48xI")
 
 
 def marks_directory(location: str) -> str:
-    """Relative to the data folder, as ``archive_command`` needs it; ``location`` is ``str`` of the store."""
+    """Relative to the data directory, as ``archive_command`` needs it; ``location`` is ``str`` of the store."""
     return f"pg_wal/{MARKS}/{hashlib.sha256(location.encode()).hexdigest()[:12]}"
 
 
 class WalDirectory:
-    """The WAL of one data folder, whose archive is at ``location``, and what its server is doing."""
+    """The WAL and server state of a data directory whose archive is at ``location``."""
 
     def __init__(self, data: Path, location: str) -> None:
         self.path = data / "pg_wal"
@@ -40,7 +40,7 @@ class WalDirectory:
         self._marks = data / marks_directory(location)
 
     def waiting(self) -> list[str]:
-        """The files that PostgreSQL wants to have archived, histories first, as it does itself."""
+        """Return the files that are ready for archiving, history files first, as PostgreSQL orders them."""
         try:
             names = os.listdir(self.path / "archive_status")
         except FileNotFoundError:
@@ -49,17 +49,17 @@ class WalDirectory:
         return sorted(files, key=lambda name: (not is_history(name), name))
 
     def waits_since(self, name: str) -> float:
-        """When PostgreSQL began to want this file archived, in seconds since 1970; 0 when it does not."""
+        """Return the Unix time at which this file became ready, or 0 if it is not ready."""
         try:
             return (self.path / "archive_status" / f"{name}{READY}").stat().st_mtime
         except FileNotFoundError:
             return 0
 
     def is_outdated(self, name: str) -> bool:
-        """Whether the server went over to a newer timeline in this segment, or before it.
+        """True if the server switched to a newer timeline in or before this segment.
 
-        The newer timeline has the same WAL in a segment of its own, which is the one that recovery reads. PostgreSQL
-        wants the older one archived nevertheless, and behind the change each server has something else in it.
+        Recovery reads the newer timeline's copy of the segment. PostgreSQL still tries to archive the older one, whose
+        content after the switch point differs between servers.
         """
         if not is_segment(name):
             return False
@@ -87,11 +87,11 @@ class WalDirectory:
         return True
 
     def is_restoring(self) -> bool:
-        """Whether the server recovers to a target, or to the end of an archive, and then begins a timeline."""
+        """True during archive recovery that will end in a new timeline."""
         return (self._data / "recovery.signal").exists() and not self.is_standby()
 
     def is_stopping(self) -> bool:
-        """Whether the server was told to stop: it waits for the file that is being archived."""
+        """True during shutdown, which waits for the file that is being archived."""
         return self.stopping_for() is not None
 
     def stopping_for(self) -> float | None:
@@ -104,7 +104,7 @@ class WalDirectory:
         return time.time() - changed if lines[7:8] != [] and lines[7].strip() == "stopping" else None
 
     def mark(self, name: str) -> None:
-        """Note that the archive has it durably."""
+        """Record that the file is durably archived."""
         if is_segment(name):
             self._marks.mkdir(parents=True, exist_ok=True)
             (self._marks / name).touch()
@@ -113,7 +113,7 @@ class WalDirectory:
         return (self._marks / name).exists()
 
     def forget(self, but: frozenset[str] = frozenset()) -> None:
-        """Remove the marks of all files that do not wait any more."""
+        """Remove all markers except those in ``but``."""
         with contextlib.suppress(FileNotFoundError):
             for name in set(os.listdir(self._marks)) - but:
                 (self._marks / name).unlink(missing_ok=True)

@@ -1,7 +1,7 @@
-"""The command line: one module per family of verbs, each with ``add(verbs)``.
+"""The command line: one module per group of commands, each with ``add(verbs)``.
 
-A verb's parser has the default ``run``, a function of (options, variables) that returns the exit status. What it needs
-is imported when it runs: ``wal-push`` is started for each file when there is no archiver.
+Each parser sets ``run``, a function of (options, variables) that returns the exit status. Imports are deferred because
+without the archiver, ``wal-push`` starts once per file.
 """
 
 from __future__ import annotations

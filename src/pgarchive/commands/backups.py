@@ -20,44 +20,44 @@ if TYPE_CHECKING:
     from pgarchive.sentinel import Backup
 
 REFUSED = 2
-"""Exit status when nothing was done, because it is impossible."""
+"""Exit status if the request is impossible and nothing was done."""
 
 
 def add(verbs: Verbs) -> None:
     _add_backup(verbs)
     _add_restore(verbs)
     listing = verbs.add_parser("list", help="show the base backups")
-    listing.add_argument("--json", action="store_true", help="for programs")
+    listing.add_argument("--json", action="store_true", help="print JSON")
     listing.set_defaults(run=show)
-    window = verbs.add_parser("window", help="show which moments can be restored")
-    window.add_argument("--timeline", type=int, help="instead of the newest one")
-    window.add_argument("--json", action="store_true", help="for programs")
+    window = verbs.add_parser("window", help="show the recovery windows")
+    window.add_argument("--timeline", type=int, help="timeline (default: the latest)")
+    window.add_argument("--json", action="store_true", help="print JSON")
     window.set_defaults(run=show_windows)
-    check = verbs.add_parser("verify", help="read backups from beginning to end, and compare them with their checksums")
-    check.add_argument("names", nargs="*", metavar="BACKUP", help="instead of the newest one")
-    check.add_argument("--all", action="store_true", help="every backup")
+    check = verbs.add_parser("verify", help="read backups and verify their checksums")
+    check.add_argument("names", nargs="*", metavar="BACKUP", help="backups to verify (default: the latest)")
+    check.add_argument("--all", action="store_true", help="verify all backups")
     check.set_defaults(run=verify)
-    delete = verbs.add_parser("delete", help="delete what is not needed any more")
-    delete.add_argument("--keep", type=int, metavar="N", help="keep N backups and N days; else BACKUP_NUM_TO_RETAIN")
+    delete = verbs.add_parser("delete", help="delete expired backups and WAL")
+    delete.add_argument(
+        "--keep", type=int, metavar="N", help="keep N backups and N days (default: BACKUP_NUM_TO_RETAIN)"
+    )
     delete.add_argument("--days", type=int, help="keep this many days")
-    delete.add_argument("--confirm", action="store_true", help="do it; without this it is only shown")
+    delete.add_argument("--confirm", action="store_true", help="delete instead of only listing")
     delete.set_defaults(run=expire)
 
 
 def _add_backup(verbs: Verbs) -> None:
-    backup = verbs.add_parser("backup", help="make a base backup", description="Connects as PGHOST and its like say.")
+    backup = verbs.add_parser("backup", help="take a base backup", description="Connects using libpq's PG* variables.")
     backup.add_argument("data", type=Path, help="the server's data directory")
-    backup.add_argument("--full", action="store_true", help="no increment")
-    backup.add_argument("--permanent", action="store_true", help="never delete it")
-    backup.add_argument(
-        "--primary", default="", metavar="CONNINFO", help="for a replica: where to finish the last WAL file"
-    )
-    backup.add_argument("--wait", type=float, default=600, metavar="SECONDS", help="for the WAL to reach the archive")
+    backup.add_argument("--full", action="store_true", help="take a full backup, not an incremental one")
+    backup.add_argument("--permanent", action="store_true", help="exempt the backup from retention")
+    backup.add_argument("--primary", default="", metavar="CONNINFO", help="the primary, when backing up a replica")
+    backup.add_argument("--wait", type=float, default=600, metavar="SECONDS", help="time to wait for WAL archiving")
     backup.set_defaults(run=make)
 
 
 def _add_restore(verbs: Verbs) -> None:
-    parser = verbs.add_parser("restore", help="make a data directory as the cluster was at a moment")
+    parser = verbs.add_parser("restore", help="restore a data directory to a point in time")
     parser.add_argument("data", type=Path, help="the new data directory: absent or empty")
     target = parser.add_mutually_exclusive_group()
     target.add_argument("--at", metavar="TIME", help="such as '2026-12-16 13:57:40 Europe/Berlin'")
@@ -65,17 +65,19 @@ def _add_restore(verbs: Verbs) -> None:
     target.add_argument("--name", default="", help="a restore point")
     target.add_argument("--transaction", type=int, metavar="ID")
     target.add_argument("--immediate", action="store_true", help="as soon as the newest backup is consistent")
-    parser.add_argument("--before", action="store_true", help="end just before the target, not with it")
-    parser.add_argument("--timeline", type=int, help="instead of the newest one")
+    parser.add_argument("--before", action="store_true", help="stop just before the target, not just after it")
+    parser.add_argument("--timeline", type=int, help="timeline (default: the latest)")
     parser.add_argument(
         "--tablespace",
         action="append",
         default=[],
-        metavar="OID=FOLDER",
-        help="put a tablespace elsewhere (repeatable)",
+        metavar="OID=DIR",
+        help="relocate a tablespace (repeatable)",
     )
-    parser.add_argument("--action", choices=("promote", "pause", "shutdown"), default="promote", help="at the target")
-    parser.add_argument("--dry-run", action="store_true", help="say what would be restored")
+    parser.add_argument(
+        "--action", choices=("promote", "pause", "shutdown"), default="promote", help="action at the recovery target"
+    )
+    parser.add_argument("--dry-run", action="store_true", help="show what would be restored")
     parser.set_defaults(run=restore)
 
 
@@ -108,7 +110,7 @@ def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     choice, target = answer
     sys.stdout.write(f"{' + '.join(backup.name for backup in choice.chain)}, then WAL up to {target}\n")
     if not options.dry_run:
-        places = {oid: Path(folder) for oid, _, folder in (text.partition("=") for text in options.tablespace)}
+        places = {oid: Path(directory) for oid, _, directory in (text.partition("=") for text in options.tablespace)}
         restoring.restore(archive, choice.chain, options.data, restoring.Options(places=places))
         command = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
         recovery.write(options.data, recovery.settings(choice, target, command, options.action))
@@ -116,7 +118,7 @@ def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def target_of(options: argparse.Namespace) -> Target:
-    """Raises ConfigurationError for a time without a zone, or a position that is none."""
+    """Parse the recovery target. Raises ConfigurationError for an invalid LSN or a time without a zone."""
     from pgarchive.choose import Target
     from pgarchive.errors import ConfigurationError
     from pgarchive.names import parse_lsn
@@ -139,10 +141,10 @@ def parse_time(text: str) -> datetime:
     """``2026-12-16 13:57:40 Europe/Berlin``, or with an offset such as +01:00. Raises ValueError."""
     from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-    moment, _, zone = text.rpartition(" ")
+    timestamp, _, zone = text.rpartition(" ")
     if "/" in zone or zone.isalpha():
         try:
-            return datetime.fromisoformat(moment).replace(tzinfo=ZoneInfo(zone))
+            return datetime.fromisoformat(timestamp).replace(tzinfo=ZoneInfo(zone))
         except (ZoneInfoNotFoundError, IsADirectoryError):
             raise ValueError(f"unknown time zone {zone}") from None
     time = datetime.fromisoformat(text)
@@ -169,7 +171,7 @@ def show(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def described(archive: Archive) -> list[Mapping[str, Any]]:
-    """All base backups with what came of their proofs, the oldest first."""
+    """Describe all base backups and their restore tests, oldest first."""
     from pgarchive import proof
     from pgarchive.archive import backups
 
@@ -181,7 +183,7 @@ def described(archive: Archive) -> list[Mapping[str, Any]]:
 
 
 def describe(backup: Backup) -> Mapping[str, Any]:
-    """For programs. Positions as PostgreSQL writes them, sizes in bytes."""
+    """Describe a backup for JSON output. LSNs use PostgreSQL's format; sizes are in bytes."""
     from pgarchive.names import format_lsn
 
     return {
@@ -210,20 +212,20 @@ def show_windows(options: argparse.Namespace, variables: Mapping[str, str]) -> i
         json.dump([_limits(window) for window in possible], sys.stdout, indent=2)
         sys.stdout.write("\n")
     elif not possible:
-        sys.stdout.write("no moment can be restored\n")
+        sys.stdout.write("no point in time can be restored\n")
     else:
         for window in possible:
-            sys.stdout.write(f"any moment from {window.start:%Y-%m-%d %H:%M:%S} to {window.end:%Y-%m-%d %H:%M:%S %Z}\n")
+            sys.stdout.write(f"any time from {window.start:%Y-%m-%d %H:%M:%S} to {window.end:%Y-%m-%d %H:%M:%S %Z}\n")
     return 0
 
 
 def limits(archive: Archive) -> list[Mapping[str, str]]:
-    """Which moments can be restored, for programs."""
+    """Describe the recovery windows for JSON output."""
     return [_limits(window) for window in _windows(archive, None)]
 
 
 def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
-    """Of one timeline, or of the newest one and those that it comes from."""
+    """Return the recovery windows of one timeline, or of all histories."""
     from pgarchive.archive import read_contents
     from pgarchive.choose import all_windows, windows
 

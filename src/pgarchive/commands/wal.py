@@ -24,13 +24,13 @@ def add(verbs: Verbs) -> None:
     push_verb.add_argument("path", type=Path)
     push_verb.set_defaults(run=push)
     fetch_verb = verbs.add_parser(
-        "wal-fetch", help="get an archived file; status 1: there is none, 255: not known, and recovery must not end"
+        "wal-fetch", help="fetch a WAL file; exits with 1 if it is missing, 255 if recovery must abort"
     )
     fetch_verb.add_argument("name")
     fetch_verb.add_argument("target", type=Path)
     fetch_verb.set_defaults(run=fetch)
-    archiver_verb = verbs.add_parser("archiver", help="stay, and archive and load ahead for one server")
-    archiver_verb.add_argument("data", type=Path, help="the server's data folder; it need not exist yet")
+    archiver_verb = verbs.add_parser("archiver", help="run the daemon that archives and prefetches WAL")
+    archiver_verb.add_argument("data", type=Path, help="the server's data directory; it need not exist yet")
     archiver_verb.add_argument("socket", type=Path)
     archiver_verb.set_defaults(run=archiver)
 
@@ -43,7 +43,7 @@ def push(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    """As ``ask`` says it: 1 for a missing file, 255 when that is not known and the server would end its recovery."""
+    """Fetch a WAL file, with the same exit statuses as ``ask``."""
     from pgarchive.archiver.service import PATIENCE_OF_STANDBY, fetch_one
     from pgarchive.wal import open_archive
 
@@ -62,7 +62,7 @@ def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    """Until SIGTERM. What is being sent then is asked for again, so nothing has to be finished."""
+    """Run until SIGTERM. No cleanup is needed, because PostgreSQL retries interrupted uploads."""
     from pgarchive.archiver.server import Server
     from pgarchive.archiver.service import Service
 

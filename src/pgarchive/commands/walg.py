@@ -1,4 +1,4 @@
-"""``pgarchive wal-g …``: the calls of WAL-G that scripts of running fleets contain.
+"""``pgarchive wal-g …``: the WAL-G commands that existing scripts use.
 
 Exit statuses are WAL-G's: 74 for a file that the archive does not have.
 """
@@ -17,11 +17,11 @@ from pgarchive.errors import Missing
 if TYPE_CHECKING:
     from pgarchive.commands import Verbs
 
-NOT_THERE = 74
+NOT_FOUND = 74
 
 
 def add(verbs: Verbs) -> None:
-    calls = verbs.add_parser("wal-g", help="understand the calls of WAL-G").add_subparsers(
+    calls = verbs.add_parser("wal-g", help="run a WAL-G compatible command").add_subparsers(
         metavar="CALL", required=True
     )
     push = calls.add_parser("wal-push")
@@ -41,5 +41,5 @@ def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
         fetch_one(options.name, options.target, variables, patiently=False)
     except Missing as error:
         sys.stderr.write(f"wal-g: {error}\n")
-        return NOT_THERE
+        return NOT_FOUND
     return 0

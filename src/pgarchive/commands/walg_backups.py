@@ -1,4 +1,4 @@
-"""Calls of WAL-G for base backups. Options that only concern speed are accepted and have no effect."""
+"""WAL-G commands for base backups. Options that only concern speed are accepted and have no effect."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> in
     from pgarchive.archive import open_archive
     from pgarchive.backup import back_up, policy_of
 
-    # WAL-G makes increments only where a variable says so.
+    # WAL-G takes incremental backups only if this variable enables them.
     policy = policy_of({"WALG_DELTA_MAX_STEPS": "0", **variables})
     copy = replace(policy.copy, permanent=options.permanent, user_data=options.add_user_data or policy.copy.user_data)
     increments = 0 if options.full else policy.increments
@@ -60,7 +60,7 @@ def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> in
 
 
 def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    """Without recovery settings: the caller writes its own."""
+    """Restore the files only. The caller writes its own recovery settings."""
     from pgarchive import restore
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
@@ -71,7 +71,7 @@ def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> i
     backup = contents.by_name.get(name)
     chain = contents.chain(backup) if backup else None
     if chain is None:
-        raise Missing(f"{archive.store} has no backup {name}, or not all that it is based on")
+        raise Missing(f"{archive.store} has no backup {name}, or its chain is incomplete")
     restore.restore(archive, chain, options.data, restore.Options())
     return 0
 
@@ -122,8 +122,10 @@ def delete_backups(options: argparse.Namespace, variables: Mapping[str, str]) ->
 
 
 def deletion_of(contents: Contents, what: str, words: Sequence[str]) -> Deletion:
-    """What such a call of WAL-G deletes. Chains stay whole with or without FIND_FULL. Raises Missing,
-    ConfigurationError."""
+    """Compute the effect of a WAL-G ``delete`` command.
+
+    Chains stay complete with or without FIND_FULL. Raises Missing, ConfigurationError.
+    """
     from pgarchive.errors import ConfigurationError
     from pgarchive.retention import Deletion, keep, restorable
 

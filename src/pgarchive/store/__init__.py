@@ -1,14 +1,13 @@
-"""Where the archive's objects are: a folder, S3, Google Cloud Storage or Azure.
+"""Object stores: a directory, S3, Google Cloud Storage or Azure.
 
 Invariants:
 
-* an object is there whole or not at all, whenever the writer dies;
-* when ``write`` or ``create`` returns, the object is durable;
-* ``create`` never changes what is there.
+* Writes are atomic, even if the writer dies.
+* An object is durable when ``write`` or ``create`` returns.
+* ``create`` never overwrites an object.
 
-Every method may be called from several threads at once and blocks. A request that failed for a reason that may pass is
-repeated until a deadline, and then raises Unavailable.
-Names are relative to the archive's root and have no slash at either end.
+All methods block and are thread-safe. Transient failures are retried until a deadline, then raise Unavailable. Names
+are relative to the archive's root, without leading or trailing slashes.
 """
 
 from __future__ import annotations
@@ -22,11 +21,11 @@ from pgarchive.location import locate
 from pgarchive.protection import require_support
 
 CHUNK = 1 << 20
-"""Bytes that are read at once. Smaller pieces cost up to half more processor time."""
+"""Read size in bytes. Smaller reads cost up to 50% more CPU time."""
 PATIENCE = 300.0
-"""Seconds for which a backup or a restore waits for a store that is unavailable. Each progress starts them again."""
+"""Seconds without progress for which a backup or restore retries an unavailable store."""
 SHORT_PATIENCE = 20.0
-"""For callers that ask again themselves, such as PostgreSQL for its WAL, have another source, or answer a user."""
+"""Retry time for callers that are interactive, have another source, or retry themselves, as PostgreSQL does."""
 
 
 @dataclass(frozen=True)
@@ -40,33 +39,31 @@ class StoredObject:
 
 @dataclass(frozen=True)
 class Listing:
-    """What is directly in a folder; ``directories`` are whole names."""
+    """The direct children of a directory. ``directories`` are full names."""
 
     objects: tuple[StoredObject, ...]
     directories: tuple[str, ...]
 
 
 class Store(Protocol):
-    """See the module's invariants. ``str`` names the archive for people, without secrets."""
+    """A store with this module's invariants. ``str`` returns its location, without secrets."""
 
     def write(self, name: str, content: Iterable[bytes], expected: int = 0) -> None:
-        """Store an object from a stream, in place of one that is there. What ``content`` raises leaves nothing behind.
+        """Store or replace an object from a stream. If ``content`` raises, nothing is stored.
 
-        Content that can be iterated again, unlike an iterator, is sent again if a remote store loses a part of it.
+        Re-iterable content is sent again if a remote store loses a part. ``expected`` is an upper estimate of the size
+        in bytes, which a remote store needs above 80 GB.
 
-        ``expected``: bytes that it may have. A remote store has to know it of one with more than 80 GB.
-
-        :raises Unavailable: the store does not take it.
+        :raises Unavailable: the upload failed.
         """
 
     def create(self, name: str, content: Iterable[bytes]) -> None:
         """Store an object that must be new.
 
-        With up to 64 MB no second writer can come between. Larger content for a remote store is a stream, and the
-        store is asked first whether the name is taken.
+        The check is atomic up to 64 MB. A remote store streams larger content after a separate existence check.
 
         :raises AlreadyStored: there is one, which stays as it is.
-        :raises Unavailable: the store does not take it.
+        :raises Unavailable: the upload failed.
         """
 
     def read(self, name: str, start: int = 0, length: int | None = None) -> Iterator[bytes]:
@@ -80,24 +77,24 @@ class Store(Protocol):
         """Size and time of an object, None when there is none. Raises Unavailable."""
 
     def listing(self, name: str) -> Listing:
-        """What is directly in this folder, sorted by name; empty when there is no such folder. Raises Unavailable."""
+        """List a directory's direct children by name. A missing directory is empty. Raises Unavailable."""
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
-        """Everything below this folder. Raises Unavailable.
+        """List a directory recursively. Raises Unavailable.
 
-        The objects of one folder come sorted by name; when those of a folder below it come is the store's matter. So
-        ``after``, which leaves out all names up to this one, is for folders that have none below them.
+        Objects are sorted only within each directory. Use ``after``, which skips all names up to and including that
+        one, only where there are no subdirectories.
         """
 
     def delete(self, names: Iterable[str]) -> None:
-        """Remove objects, in any order; those that are not there are passed over.
+        """Remove objects in any order, ignoring missing ones.
 
         :raises Unavailable: some may be removed.
         """
 
 
 def open_store(variables: Mapping[str, str], patience: float = PATIENCE) -> Store:
-    """The store that ``WALG_S3_PREFIX`` and its like name. Asks nothing of it yet. Raises ConfigurationError.
+    """Open the store that a ``WALG_*_PREFIX`` variable names, without contacting it. Raises ConfigurationError.
 
     ``patience``: seconds for which a remote store may be unavailable.
     """
@@ -107,7 +104,7 @@ def open_store(variables: Mapping[str, str], patience: float = PATIENCE) -> Stor
         from pgarchive.store.directory import DirectoryStore
 
         return DirectoryStore(location.path)
-    # Takes 50 MB of memory: only who uses it pays.
+    # Imported lazily because it takes 50 MB of memory.
     from pgarchive.store.remote import RemoteStore
 
     return RemoteStore(location, patience)

@@ -1,4 +1,4 @@
-"""The HTTP clients for one archive. obstore gives each client its limits of time when it is made.
+"""The HTTP clients of one archive. There are several because obstore fixes timeouts per client.
 
 ==========  ============================================================================
 ``read``    no limit in total; ends when nothing arrives for a while
@@ -25,11 +25,11 @@ from pgarchive.location import Location
 CONNECT = timedelta(seconds=5)
 QUICK = timedelta(seconds=5)
 SILENCE = timedelta(seconds=60)
-"""Without a byte of the answer for so long, a connection is dead."""
+"""Read timeout after which a connection is considered dead."""
 UPLOAD, LONGEST_UPLOAD = timedelta(seconds=45), timedelta(hours=1)
-"""For an object of up to 64 MB that is sent by one request. A connection that died in silence costs so much."""
+"""Timeouts for a single-request upload of up to 64 MB. A silently dropped connection wastes this long."""
 PART_UPLOAD = timedelta(minutes=4)
-"""For a part of 8 MB. Eight of them are under way in a base backup, for which 2.2 Mbit/s are enough."""
+"""Timeout for an 8 MB part. A base backup has eight in flight, so this requires 2.2 Mbit/s."""
 FOREVER = timedelta(days=365)
 ONCE: dict[str, Any] = {"max_retries": 0}
 
@@ -37,7 +37,7 @@ _STORES = {"s3": S3Store, "gs": GCSStore, "azure": AzureStore}
 
 
 class Clients:
-    """Each is made when it is first used."""
+    """Creates each client on first use."""
 
     def __init__(self, location: Location, patience: float) -> None:
         self._location = location
@@ -58,12 +58,12 @@ class Clients:
                 ) from None
         self._identity: dict[str, Any] = {}
         if credentials := location.options.get("application_credentials"):
-            # Like region below, it needs 3 MB of memory that few archivers have to spend.
+            # Imported lazily, like region below: it takes 3 MB and is rarely needed.
             from pgarchive.store import federation
 
             if provider := federation.provider(str(credentials)):
                 self._identity["credential_provider"] = provider
-        # One that cannot be made is an error of the configuration, which the first use would be too late for.
+        # Create one client now, to report configuration errors early.
         _ = self.read
 
     @property
@@ -87,13 +87,13 @@ class Clients:
         return self._client(self._again, timeout=max(self._upload, PART_UPLOAD))
 
     def allow_longer(self, client: Any) -> None:
-        """From now on, for requests such as the one that took ``client`` too long."""
+        """Raise the upload timeout after a request of ``client`` timed out."""
         with self._lock:
             if client is self.upload:
                 self._upload = min(4 * self._upload, LONGEST_UPLOAD)
 
     def follow(self) -> bool:
-        """Ask the region of the bucket from now on. Returns False if that is where requests go already."""
+        """Switch to the bucket's region. Return False if the region does not change."""
         if self._location.kind != "s3":
             return False
         from pgarchive.store import region

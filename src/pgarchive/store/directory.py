@@ -1,7 +1,7 @@
-"""An archive in a folder: of this machine, or a network file system.
+"""A store in a directory on a local or network file system.
 
-Content goes into a file of ``.incoming`` first, is synced, and gets its name by one call (``rename``, or ``link`` where
-nothing may be replaced); then the folder is synced. What a killed writer left in ``.incoming`` is removed a day later.
+Content is written to a file in ``.incoming``, synced, and published atomically with ``rename``, or with ``link`` if it
+must not overwrite. Then the directory is synced. Files left by a killed writer are removed after a day.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from pgarchive.store import CHUNK, Listing, StoredObject
 
 INCOMING = ".incoming"
 LEFT_BEHIND = 86400.0
-"""Seconds after which an unfinished file has no writer any more."""
+"""Seconds after which an unfinished file is considered abandoned."""
 
 
 class DirectoryStore:
-    """See ``Store``. The root must be there: one that is missing may be a volume that is not mounted."""
+    """See ``Store``. The root is never created, because a missing one may be an unmounted volume."""
 
     def __init__(self, root: str | Path) -> None:
         self._root = Path(root)
@@ -43,13 +43,13 @@ class DirectoryStore:
     def _store(self, name: str, content: Iterable[bytes], give_name: Callable[[str, Path], None]) -> None:
         target = self._root / name
         with self._errors(name):
-            self._make_folder(target.parent)
-            incoming = self._make_folder(self._root / INCOMING)
+            self._make_directory(target.parent)
+            incoming = self._make_directory(self._root / INCOMING)
             _remove_left_behind(incoming)
             descriptor, temporary = tempfile.mkstemp(dir=incoming)
         try:
             with open(descriptor, "wb", buffering=0) as file:
-                # An error of the content itself is the caller's.
+                # Errors from the content iterator propagate unchanged.
                 for piece in content:
                     with self._errors(name):
                         _write_all(file.fileno(), piece)
@@ -57,7 +57,7 @@ class DirectoryStore:
                     os.fsync(file.fileno())
             with self._errors(name):
                 give_name(temporary, target)
-                _sync_folder(target.parent)
+                _sync_directory(target.parent)
         finally:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(temporary)
@@ -102,45 +102,45 @@ class DirectoryStore:
                 else:
                     with contextlib.suppress(FileNotFoundError):
                         objects.append(_stored(path, entry.stat()))
-        return Listing(tuple(objects), tuple(folder for folder in directories if folder != INCOMING))
+        return Listing(tuple(objects), tuple(directory for directory in directories if directory != INCOMING))
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
         listing = self.listing(name)
         yield from (stored for stored in listing.objects if stored.name > after)
-        for folder in listing.directories:
-            yield from self.tree(folder, after)
+        for directory in listing.directories:
+            yield from self.tree(directory, after)
 
     def delete(self, names: Iterable[str]) -> None:
         for name in names:
             with self._errors(name), contextlib.suppress(FileNotFoundError):
                 os.unlink(self._root / name)
-                # An empty folder is nothing in an object store, and would be a backup without content here.
+                # Object stores have no empty directories. Here one would look like an empty backup.
                 self._remove_empty((self._root / name).parent)
 
-    def _remove_empty(self, folder: Path) -> None:
+    def _remove_empty(self, directory: Path) -> None:
         with contextlib.suppress(OSError):
-            while folder.parent != self._root:
-                folder.rmdir()
-                folder = folder.parent
+            while directory.parent != self._root:
+                directory.rmdir()
+                directory = directory.parent
 
-    def _make_folder(self, folder: Path) -> Path:
-        """Returns the folder, made durably where it is missing, but for the root."""
-        if not folder.is_dir():
-            if folder == self._root:
+    def _make_directory(self, directory: Path) -> Path:
+        """Durably create a missing directory below the root, and return it."""
+        if not directory.is_dir():
+            if directory == self._root:
                 self._require_root()
-            self._make_folder(folder.parent)
+            self._make_directory(directory.parent)
             with contextlib.suppress(FileExistsError):
-                folder.mkdir(mode=0o700)
-            _sync_folder(folder.parent)
-        return folder
+                directory.mkdir(mode=0o700)
+            _sync_directory(directory.parent)
+        return directory
 
     def _require_root(self) -> None:
         if not self._root.is_dir():
-            raise Unavailable(f"the archive's folder {self} does not exist; create it, or mount its volume")
+            raise Unavailable(f"the archive's directory {self} does not exist; create it, or mount its volume")
 
     @contextlib.contextmanager
     def _errors(self, name: str) -> Iterator[None]:
-        """What the file system refuses, as an error of the archive. That a name is taken stays what it is."""
+        """Convert file system errors, except FileExistsError, to Unavailable."""
         try:
             yield
         except FileExistsError:
@@ -159,8 +159,8 @@ def _stored(name: str, state: os.stat_result) -> StoredObject:
     return StoredObject(name, state.st_size, datetime.fromtimestamp(state.st_mtime, UTC))
 
 
-def _sync_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def _sync_directory(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

@@ -1,7 +1,7 @@
-"""Errors of obstore → errors of the archive.
+"""Mapping of obstore errors to archive errors.
 
-obstore tells the kind of an error by its class, and the store's own code only in the text. The code counts: a page of
-an ingress without a backend has the same status, 404, as the answer that an object is missing.
+obstore exposes the store's error code only in the message. The code is needed because the HTTP status is ambiguous: an
+ingress without a backend returns 404, just like a store for a missing object.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from obstore.exceptions import BaseError, NotSupportedError, PermissionDeniedErr
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
 
 MISSING = ("NoSuchKey", "BlobNotFound")
-"""All that S3 and Google, and Azure, answer for an object that does not exist."""
+"""Error codes for a missing object: S3 and Google, then Azure."""
 TAKEN = "BlobAlreadyExists"
 DENIED = "AccessDenied"
 UPLOAD_GONE = ("NoSuchUpload", "InvalidBlockList")
-"""The parts of a large object are no longer waiting: the object may be complete already."""
-ELSEWHERE = ("AuthorizationHeaderMalformed", "IncorrectEndpoint", "PermanentRedirect")
-"""Answers of S3 in a region where the bucket is not."""
-MAY_PASS = frozenset(
+"""The multipart upload no longer exists. The object may already be complete."""
+WRONG_REGION = ("AuthorizationHeaderMalformed", "IncorrectEndpoint", "PermanentRedirect")
+"""S3 error codes for a request to the wrong region."""
+TRANSIENT_CODES = frozenset(
     {
         "ExpiredToken",
         "ExpiredTokenException",
@@ -34,30 +34,30 @@ MAY_PASS = frozenset(
         "SlowDown",
     }
 )
-"""Codes with which the same request may succeed later, signed again, whatever their status."""
-_STATUSES_THAT_PASS = frozenset({404, 408, 409, 425, 429})
+"""Codes that are worth a retry with a new signature, whatever the HTTP status."""
+_TRANSIENT_STATUSES = frozenset({404, 408, 409, 425, 429})
 _QUERY = re.compile(r"\?[^\s)\"']+")
-# The second forms are those of objects that are deleted together.
+# The second alternatives match errors from bulk deletes.
 _STATUS = re.compile(r"status code: (\d{3})|\(code: (\d{3})\)")
 _CODE = re.compile(r"<Code>(\w+)</Code>|\(code: ([A-Za-z]\w*)\)")
 _BLOB_NOT_FOUND = "The specified blob does not exist"
-"""Azure's message with that code, which is all that obstore tells of it when blobs are deleted together."""
+"""Azure's message for BlobNotFound. For a bulk delete, obstore reports only the message."""
 _MESSAGE = re.compile(r"<Message>([^<]*)</Message>")
 
 
-class Passing(Unavailable):
-    """The same request may succeed later. ``timed_out``: it took longer than it was allowed to."""
+class Transient(Unavailable):
+    """A failure that may disappear on retry. ``timed_out`` is true if the request timed out."""
 
     def __init__(self, message: str, *, timed_out: bool = False) -> None:
         super().__init__(message)
         self.timed_out = timed_out
 
 
-class UploadGone(Passing):
+class UploadGone(Transient):
     """See ``UPLOAD_GONE``."""
 
 
-class Elsewhere(Unavailable):
+class WrongRegion(Unavailable):
     """The bucket is, or may be, in another region than the one that was asked."""
 
 
@@ -76,37 +76,37 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
         return Missing(f"{name} is not in {store}")
     if code in UPLOAD_GONE:
         return UploadGone(message)
-    if code in ELSEWHERE or "BareRedirect" in text:
-        return Elsewhere(f"{message}; set AWS_REGION to the region of the bucket")
+    if code in WRONG_REGION or "BareRedirect" in text:
+        return WrongRegion(f"{message}; set AWS_REGION to the region of the bucket")
     if status == 400 and not code:
         # The answer to HEAD has no document with a code.
-        return Elsewhere(message)
-    if code in MAY_PASS:
-        return Passing(message)
+        return WrongRegion(message)
+    if code in TRANSIENT_CODES:
+        return Transient(message)
     if isinstance(error, (NotSupportedError, NotImplementedError)) or status == 501:
         return NotSupported(message)
     if isinstance(error, (PermissionDeniedError, UnauthenticatedError)) or status in (401, 403) or code == DENIED:
         return Refused(message)
     if not isinstance(error, (BaseError, OSError)) or _is_final(text, code, status):
         return Unavailable(message)
-    return Passing(message, timed_out="kind: Timeout" in text)
+    return Transient(message, timed_out="kind: Timeout" in text)
 
 
 def _is_final(text: str, code: str, status: int) -> bool:
-    """Whether the same request would always end in the same way."""
+    """True if a retry would fail in the same way."""
     if status:
-        return status < 500 and status not in _STATUSES_THAT_PASS
+        return status < 500 and status not in _TRANSIENT_STATUSES
     return bool(code)
 
 
 def _code(text: str) -> str:
-    """The store's own, such as ``SlowDown``; empty when its answer had none."""
+    """Extract the store's error code, such as ``SlowDown``; empty if there is none."""
     found = _CODE.search(text)
     return (found[1] or found[2]) if found else ""
 
 
 def _readable(text: str, code: str, status: int) -> str:
-    """One line, without the query of an address, in which a token may stand."""
+    """Reduce an error to one line without URL queries, which may contain tokens."""
     if code and status:
         explanation = _MESSAGE.search(text)
         return f"{status} {code}{f': {explanation[1]}' if explanation else ''}"[:500]

@@ -1,7 +1,7 @@
-"""Workload identity federation of Google: a pod outside of Google's clouds exchanges its own token for one of Google.
+"""Google workload identity federation: a pod outside Google Cloud exchanges its token for a Google token.
 
-obstore does not know such credentials, and Google's library would bring 30 MB to each image for two requests. They are
-those of https://google.aip.dev/auth/4117, for tokens that are in a file, as Kubernetes provides them.
+obstore does not support these credentials, and Google's library would add 30 MB to each image for two requests. This
+implements https://google.aip.dev/auth/4117 for file-based tokens, as Kubernetes provides them.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def _subject(source: Mapping[str, Any]) -> str:
 
 
 def _post(address: str, content: bytes, headers: dict[str, str]) -> Any:
-    """Raises Unavailable, without the content: there are tokens in it."""
+    """Send a POST request. Raises Unavailable, omitting the body because it contains tokens."""
     try:
         with urllib.request.urlopen(urllib.request.Request(address, content, headers), timeout=SECONDS) as answer:
             return json.load(answer)

@@ -1,4 +1,4 @@
-"""The region of a bucket, as S3 tells it to every client: in a header of any answer, even of a refusal.
+"""Discovery of a bucket's region, which S3 sends in a header of every response, even an error.
 
 obstore follows no redirect between regions, and shows no headers.
 """
@@ -22,18 +22,18 @@ def follow(location: Location, authority: str) -> Location | None:
 
     ``authority``: a certificate in PEM that verifies the store besides those of the system, or empty.
     """
-    former = str(location.options["region"])
-    region = _ask(_address(location, former), authority)
-    if not region or region == former:
+    previous = str(location.options["region"])
+    region = _ask(_address(location, previous), authority)
+    if not region or region == previous:
         return None
     options = {**location.options, "region": region}
     if "endpoint" in options:
-        options["endpoint"] = str(options["endpoint"]).replace(f".{former}.", f".{region}.")
+        options["endpoint"] = str(options["endpoint"]).replace(f".{previous}.", f".{region}.")
     return replace(location, options=options)
 
 
 def _address(location: Location, region: str) -> str:
-    """The bucket's, without a path in it."""
+    """Return the bucket's base URL."""
     hosted = location.options["virtual_hosted_style_request"]
     if endpoint := location.options.get("endpoint"):
         return f"{endpoint}/" if hosted else f"{endpoint}/{location.bucket}"
@@ -42,7 +42,7 @@ def _address(location: Location, region: str) -> str:
 
 
 def _ask(address: str, authority: str) -> str:
-    """Empty if the store does not answer, or does not say."""
+    """Return the region header, or '' if there is no response or no header."""
     trust = ssl.create_default_context()
     if authority:
         trust.load_verify_locations(cadata=authority)

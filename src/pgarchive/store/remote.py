@@ -1,12 +1,12 @@
-"""An archive in S3, Google Cloud Storage or Azure, by way of obstore.
+"""A store in S3, Google Cloud Storage or Azure, based on obstore.
 
-Nothing outside of this folder knows obstore. It compresses nothing, and signs and sends without the interpreter's lock.
+Only this package uses obstore, which signs and sends requests without holding the GIL.
 
-A request that failed for a reason that may pass is repeated here, signed again each time (``patience``). Only the parts
-of a large object are repeated by obstore, because their content comes as a stream and is gone here. obstore repeats
-them after throttling and broken connections, but not after a 404. Then the object begins again, if its content can.
+Transient failures are retried here with a new signature (``retry``). Parts of a multipart upload are the exception,
+because only obstore still has their content. It retries them after throttling and broken connections, but not after a
+404. The upload then restarts if its content is re-iterable.
 
-No limit counts the total time of a read while data arrive. One that breaks off continues where it was.
+A read has no total timeout while data arrives. An interrupted read resumes at its last position.
 """
 
 from __future__ import annotations
@@ -26,23 +26,23 @@ from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
 from pgarchive.location import Location
 from pgarchive.store import CHUNK, PATIENCE, Listing, StoredObject
 from pgarchive.store.clients import Clients
-from pgarchive.store.errors import Elsewhere, NotSupported, Passing, UploadGone, meaning
-from pgarchive.store.retry import Patience
+from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
+from pgarchive.store.retry import Backoff
 
 PART = 8 << 20
-"""Bytes of a part of an object that is sent as a stream, at least."""
+"""Minimum part size of a multipart upload, in bytes."""
 PARTS = 9_000
-"""S3 allows 10,000 of one size."""
+"""Maximum number of parts. S3 allows 10,000."""
 AT_ONCE = 2 * PART
-"""Bytes of one object that are under way, but for a part that is larger."""
+"""Bytes in flight per object, unless a single part is larger."""
 LARGEST_REQUEST = 64 << 20
-"""Bytes that are held in memory to be sent by one request, the only kind that can be told to replace nothing."""
+"""Maximum bytes buffered for a single-request upload, the only kind that can be conditional."""
 DELETED_AT_ONCE = 1_000
-"""S3 deletes so many objects by one request."""
-CLOCKS_DIFFER = timedelta(minutes=15)
-"""At most; S3 refuses requests of a client whose clock is further off."""
+"""S3's limit on objects per delete request."""
+MAX_CLOCK_SKEW = timedelta(minutes=15)
+"""Maximum clock skew. S3 rejects requests beyond it."""
 PROBE = ".pgarchive-create"
-"""An empty object by which a store shows that it keeps what ``create`` must not replace."""
+"""An empty object that tests whether the store supports conditional writes."""
 
 T = TypeVar("T")
 
@@ -63,13 +63,13 @@ class RemoteStore:
         return self._name
 
     def write(self, name: str, content: Iterable[bytes], expected: int = 0) -> None:
-        patience, furthest = Patience(self._patience), 0
+        patience, furthest = Backoff(self._patience), 0
         while True:
             pieces = _Pieces(content)
             try:
                 return self._write(name, pieces.take(PART), pieces, expected)
-            except Passing as error:
-                # A small object was repeated already.
+            except Transient as error:
+                # A small object has already been retried.
                 if pieces.size < PART or iter(content) is content:
                     raise
                 if pieces.size > furthest:
@@ -98,18 +98,18 @@ class RemoteStore:
         except ArchiveError as error:
             if pieces.error is not None:
                 raise pieces.error from None
-            # The answer to the last request was lost, and its repetition finds no parts that wait.
+            # If the final response was lost, the retry finds the upload already completed.
             if not (isinstance(error, UploadGone) and self._has_arrived(name, pieces.size, began)):
                 raise
 
     def _has_arrived(self, name: str, size: int, began: datetime) -> bool:
         stored = self.stat(name)
-        return stored is not None and stored.size == size and stored.modified > began - CLOCKS_DIFFER
+        return stored is not None and stored.size == size and stored.modified > began - MAX_CLOCK_SKEW
 
     def create(self, name: str, content: Iterable[bytes]) -> None:
         pieces = _Pieces(content)
         beginning = pieces.take(LARGEST_REQUEST)
-        if len(beginning) < LARGEST_REQUEST and self._keeps_what_is_there():
+        if len(beginning) < LARGEST_REQUEST and self._has_conditional_writes():
             self._put(name, beginning, mode="create")
         elif self.stat(name) is None:
             self._write(name, beginning, pieces)
@@ -117,7 +117,7 @@ class RemoteStore:
             raise AlreadyStored(f"{name} is in {self} already")
 
     def _put(self, name: str, content: bytes, mode: str, *, may_be_ours: bool = True) -> None:
-        """By one request. ``may_be_ours``: an equal object counts as stored by an earlier try whose answer was lost."""
+        """Upload in one request. With ``may_be_ours``, an identical object found on retry counts as success."""
         uncertain = False
 
         def put() -> None:
@@ -130,22 +130,22 @@ class RemoteStore:
             except AlreadyStored:
                 if not (uncertain and may_be_ours and self._is_equal(name, content)):
                     raise
-            except Passing as error:
+            except Transient as error:
                 uncertain = True
                 if error.timed_out and self._answers():
-                    # The line is slow, so the time was not an outage.
+                    # The link is slow, so this time does not count as an outage.
                     self._clients.allow_longer(client)
                     error.timed_out = False
                 raise
 
-        self._patiently(put)
+        self._with_retries(put)
 
     def _answers(self) -> bool:
-        """Whether the store answers a small request, in whatever way."""
+        """True if the store sends any response to a small request."""
         try:
             with self._errors(PROBE):
                 obstore.head(self._clients.quick, PROBE)
-        except Passing as error:
+        except Transient as error:
             return not error.timed_out
         except ArchiveError:
             pass
@@ -155,8 +155,8 @@ class RemoteStore:
         stored = self.stat(name)
         return stored is not None and stored.size == len(content) and b"".join(self.read(name)) == content
 
-    def _keeps_what_is_there(self) -> bool:
-        """Whether the store obeys "only if there is none": asked once, by making the same empty object twice."""
+    def _has_conditional_writes(self) -> bool:
+        """True if the store honors conditional writes. Tested once, by creating the same object twice."""
         with self._probing:
             if self._conditional is None:
                 self._conditional = self._probe()
@@ -176,7 +176,7 @@ class RemoteStore:
         if length == 0:
             return iter(())
         end = None if length is None else start + length
-        return self._stream(name, self._patiently(partial(self._open, name, start, end)))
+        return self._stream(name, self._with_retries(partial(self._open, name, start, end)))
 
     def _open(self, name: str, start: int, end: int | None) -> obstore.GetResult:
         options: dict[str, Any] = {}
@@ -189,7 +189,7 @@ class RemoteStore:
 
     def _stream(self, name: str, answer: obstore.GetResult) -> Iterator[bytes]:
         """The content to its end, by as many requests as it takes."""
-        (position, end), version, patience = answer.range, _version(answer), Patience(self._patience)
+        (position, end), version, patience = answer.range, _version(answer), Backoff(self._patience)
         following: obstore.GetResult | None = answer
         while True:
             try:
@@ -201,8 +201,8 @@ class RemoteStore:
                         patience.renew()
                 if position >= end:
                     return
-                raise Passing(f"{name} in {self}: the answer ended {end - position} bytes too early")
-            except Passing as error:
+                raise Transient(f"{name} in {self}: the answer ended {end - position} bytes too early")
+            except Transient as error:
                 following = None
                 patience.wait(error)
 
@@ -210,7 +210,7 @@ class RemoteStore:
         try:
             answer = self._open(name, position, end)
         except Missing:
-            # Only ``read`` itself may say so: who has the beginning must not take it for an object that never was.
+            # Only ``read`` itself may raise Missing: a partly read object must not look like one that never existed.
             raise Unavailable(f"{name} in {self} was deleted while it was read") from None
         if _version(answer) != version:
             raise Unavailable(f"{name} in {self} was replaced while it was read")
@@ -222,11 +222,11 @@ class RemoteStore:
                 try:
                     return _stored(obstore.head(self._clients.read, name))
                 except FileNotFoundError:
-                    # This answer has no content, which would tell a missing object from a missing store.
+                    # A HEAD response has no body, which is needed to tell a missing object from a missing store.
                     return _stored(obstore.get(self._clients.read, name).meta)
 
         try:
-            return self._patiently(ask)
+            return self._with_retries(ask)
         except Missing:
             return None
 
@@ -235,7 +235,7 @@ class RemoteStore:
             with self._errors(name or "/"):
                 return obstore.list_with_delimiter(self._clients.lists, name or None)
 
-        answer = self._patiently(ask)
+        answer = self._with_retries(ask)
         objects = sorted(map(_stored, answer["objects"]), key=lambda stored: stored.name)
         return Listing(
             tuple(stored for stored in objects if stored.name != PROBE),
@@ -248,7 +248,7 @@ class RemoteStore:
                 pages = iter(obstore.list(self._clients.lists, name or None, offset=after or None))
                 return next(pages, ()), pages
 
-        first, others = self._patiently(begin)
+        first, others = self._with_retries(begin)
         with self._errors(name or "/"):
             for objects in itertools.chain([first], others):
                 yield from (_stored(found) for found in objects if found["path"] != PROBE)
@@ -257,12 +257,12 @@ class RemoteStore:
         left = iter(names)
         while batch := list(itertools.islice(left, DELETED_AT_ONCE)):
             try:
-                self._patiently(partial(self._delete, batch))
+                self._with_retries(partial(self._delete, batch))
             except Missing:
                 # Azure and Google end at the first one that is missing.
                 for name in batch:
                     with contextlib.suppress(Missing):
-                        self._patiently(partial(self._delete, [name]))
+                        self._with_retries(partial(self._delete, [name]))
 
     def _delete(self, names: list[str]) -> None:
         others = f" and {len(names) - 1} more" if len(names) > 1 else ""
@@ -270,17 +270,17 @@ class RemoteStore:
             # Some stores take a tenth of a second for each object, and answer at the end.
             obstore.delete(self._clients.parts, names)
 
-    def _patiently(self, ask: Callable[[], T]) -> T:
-        """Raises what ``ask`` raises, but Passing only after the last try."""
-        patience = Patience(self._patience)
+    def _with_retries(self, ask: Callable[[], T]) -> T:
+        """Call ``ask``, retrying transient errors until the deadline and following region redirects."""
+        patience = Backoff(self._patience)
         while True:
             try:
                 answer = ask()
                 self._answered = True
                 return answer
-            except Passing as error:
+            except Transient as error:
                 patience.wait(error)
-            except Elsewhere:
+            except WrongRegion:
                 if not self._clients.follow():
                     raise
 
@@ -293,8 +293,7 @@ class RemoteStore:
 
 
 class _Pieces:
-    """Content on its way through obstore, which reports an error of the content as one of its own. ``size``: bytes so
-    far."""
+    """Counts streamed bytes in ``size``, and keeps the content's own exception, which obstore would wrap."""
 
     def __init__(self, content: Iterable[bytes]) -> None:
         self._content = iter(content)
@@ -337,5 +336,5 @@ def _stored(found: Any) -> StoredObject:
 
 
 def _version(answer: obstore.GetResult) -> object:
-    """Different for each object that had this name."""
+    """Return a value that changes when the object is replaced."""
     return answer.meta["e_tag"] or answer.meta["last_modified"], answer.meta["size"]

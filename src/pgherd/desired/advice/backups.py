@@ -33,7 +33,7 @@ def variables(ctx: Context) -> Iterator[Notice]:
         written = own.get(name)
         path = f"variable {name} of the pods" if written is None else f"spec.env[{written}].value"
         if value and (error := problem(name, str(value))):
-            fault = Fault(path, f"cannot be used for {name}", error.cure, shown(value))
+            fault = Fault(path, f"cannot be used for {name}", error.fix, shown(value))
             yield Notice("BackupSetting", fault, skips=True)
         # No message shows the value: it may be a key.
         known = str(value) if "value" in entry else None
@@ -41,5 +41,5 @@ def variables(ctx: Context) -> Iterator[Notice]:
         if known != "" and (error := next(filter(None, refusals), None)):
             is_refused = name not in protection.WARNING_ONLY
             consequence = "nothing is archived" if is_refused else "has no effect"
-            fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.cure)
+            fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.fix)
             yield Notice("BackupSetting", fault, skips=is_refused)
