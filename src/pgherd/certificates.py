@@ -1,7 +1,7 @@
-"""Pairs of a key and its certificate, made by the ``openssl`` program.
+"""Creates keys and certificates with ``openssl``.
 
-Invariant: a key is never on a disk, nor in a log. It comes from the program by a pipe, travels as
-:class:`~pgherd.facts.secret.Secret`, and what reads only files gets it from one in memory.
+Invariant: a key never reaches a disk or a log. It is read from a pipe, held as :class:`~pgherd.facts.secret.Secret`,
+and passed to libraries through in-memory files.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Pair:
 
 
 def server_extensions(hosts: Sequence[str]) -> dict[str, str]:
-    """Of a server's certificate for these names or addresses."""
+    """Return the extensions of a server certificate for these names or addresses."""
     names = ",".join(f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts)
     return {"subjectAltName": names, "extendedKeyUsage": "serverAuth"}
 
@@ -47,7 +47,7 @@ async def make_pair(name: str, extensions: Mapping[str, str], valid: timedelta, 
     """
     settings = ["[req]", "distinguished_name=name", "x509_extensions=extensions", "prompt=no"]
     settings += ["[name]", f"CN={name[:LONGEST_NAME]}", "[extensions]"]
-    # Former and new authority may bear one name: the identifiers tell them apart.
+    # The old and new CA may have the same name, so key identifiers distinguish them.
     settings += ["subjectKeyIdentifier=hash", "authorityKeyIdentifier=keyid:always"]
     settings += [f"{extension}={value}" for extension, value in extensions.items()]
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
@@ -78,7 +78,7 @@ async def _run(command: Sequence[str], descriptors: Sequence[int]) -> Pair:
 
 @contextmanager
 def file_in_memory(text: str) -> Iterator[str]:
-    """The name of a file that no disk has."""
+    """Yield the path of an in-memory file with this text."""
     with _in_memory(text) as descriptor:
         yield _path(descriptor)
 

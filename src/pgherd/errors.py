@@ -80,7 +80,7 @@ class NotFound(KubernetesError):
 
 
 class Conflict(KubernetesError):
-    """409: a precondition (uid, resourceVersion) does not hold any more."""
+    """409: a precondition (uid, resourceVersion) no longer holds."""
 
 
 class AlreadyExists(Conflict):
@@ -96,7 +96,7 @@ class Forbidden(KubernetesError):
 
 
 class ReadOnly(Forbidden):
-    """This console changes nothing, whatever the person may do."""
+    """The console is read-only, regardless of the user's permissions."""
 
 
 class Invalid(KubernetesError):

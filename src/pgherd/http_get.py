@@ -1,7 +1,7 @@
-"""One GET with nothing but the standard library, for commands that read a few things and end.
+"""HTTP GET with only the standard library, for short-lived commands.
 
-aiohttp serves thousands of calls; importing it takes longer than all the rest of ``pgherd get`` (benchmarks/README.md).
-Each call has a connection of its own. What arrives is taken apart by ``http.client``, which also notices a cut answer.
+Importing aiohttp takes longer than the rest of ``pgherd get`` (benchmarks/README.md). Each call opens its own
+connection. ``http.client`` parses the response and detects truncation.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Answer:
 
 
 async def http_get(url: str, headers: Mapping[str, str], tls: SSLContext | None = None) -> Answer:
-    """Ask, and wait for the whole answer; the caller sets the time limit. Raises OSError when there is none."""
+    """Fetch the whole response. The caller sets the timeout. Raises OSError if there is no valid response."""
     parts = urlsplit(url)
     port = parts.port or (443 if parts.scheme == "https" else 80)
     async with asyncio.timeout(CONNECT_WITHIN):
@@ -56,7 +56,7 @@ async def http_get(url: str, headers: Mapping[str, str], tls: SSLContext | None 
 
 
 class _Received:
-    """What ``http.client`` needs of a socket."""
+    """The part of the socket interface that ``http.client`` uses."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data

@@ -1,7 +1,7 @@
-"""The operator as a process: everything is built here, once, and passed on explicitly.
+"""The operator process. All components are built here and passed on explicitly.
 
-A standby keeps its caches warm and waits for the Lease; the leader works until it is stopped, or until its leadership
-is not certain any more, which ends the process (whoever started it starts it again, as a standby).
+A standby keeps its caches warm and waits for the Lease. The leader works until it is stopped or its leadership becomes
+uncertain. It then exits and is restarted as a standby.
 """
 
 from __future__ import annotations
@@ -53,8 +53,10 @@ from pgherd.zalando.http_api.configuration import API_TOKEN, Start
 logger = logging.getLogger(__name__)
 
 WAITING_PER_WORKER = 8
-"""A worker of the reference is a thread that waits for its cluster. Here as many passes begin at once as there are
-workers, and eight times as many may go on: one that waits for a silent server makes room."""
+"""Passes in flight per worker.
+
+Only ``workers`` passes start at once, but one that waits for a slow server frees its place.
+"""
 
 LAST_EVENTS = 5.0
 """Seconds that an orderly stop waits for events that are not written yet."""
@@ -139,7 +141,7 @@ async def _operate(kube: Kube, options: Options) -> None:
 
 
 async def _admit(kube: Kube, election: Election, live: LiveConfiguration, environment: Mapping[str, str]) -> None:
-    """Serve the validating webhook where it is switched on; else not even its code takes memory."""
+    """Serve the validating webhook if it is enabled. The import is lazy to save memory."""
     if environment.get("PGHERD_WEBHOOK"):
         from pgherd.admission.webhook import Webhook, WebhookSettings
 
@@ -175,7 +177,7 @@ def assemble(
     mine: Callable[[PostgresqlResource], bool],
     queue: Queue[Key] | None = None,
 ) -> Controller:
-    """The operator without its process: what plans, acts and tells."""
+    """Build the controller and its components."""
     keys = Queue[Key]() if queue is None else queue  # an empty one is false
     return Controller(
         observer=observer,
@@ -198,7 +200,7 @@ async def _lead(
 ) -> None:
     await controller.observer.caches.synced()
     logger.info("%d clusters", len(controller.observer.caches.clusters()))
-    # What is loaded by now stays: without this each full collection would stop everything for a tenth of a second.
+    # Exempt long-lived objects from garbage collection. Each full collection would otherwise take 0.1 s.
     gc.freeze()
     try:
         async with asyncio.TaskGroup() as group:
@@ -219,14 +221,14 @@ async def _lead(
 
 
 async def _resync(controller: Controller) -> None:
-    """A look at every cluster once in a while: for what no event tells. A new period counts after the present one."""
+    """Resync periodically, to catch changes that cause no event. A new period applies after the current one."""
     while True:
         await asyncio.sleep(controller.configuration().resync_period.total_seconds())
         controller.look_at_all()
 
 
 def owned_by(controller_id: str) -> _Ownership:
-    """Whether a resource is for the operator of this id: absent and empty match (spec lifecycle 1.5)."""
+    """Return a predicate for this controller ID's resources. Absent equals empty (spec lifecycle 1.5)."""
     return _Ownership(controller_id)
 
 

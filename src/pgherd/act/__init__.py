@@ -1,1 +1,1 @@
-"""Running a plan: one executor per kind of step, sections that fail alone, and what came of it."""
+"""Executes plans. Each kind of step has an executor, and sections fail independently."""

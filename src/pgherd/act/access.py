@@ -1,4 +1,4 @@
-"""Running the steps that give and take privileges, and that remove what left the manifest."""
+"""Executes the steps that grant and revoke privileges, and that drop objects removed from the manifest."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.postgres import grants
 from pgherd.postgres.connection import Connection, execute_together, fetch
 
-# Dropping privileges changes rows of these and deletes none; a deleted row was an object.
+# Revoking privileges only updates these catalogs. A deleted row means that an object was dropped.
 _DROPPED = """
 SELECT coalesce(sum(pg_stat_get_xact_tuples_deleted(catalog)), 0)
   FROM unnest(ARRAY['pg_class', 'pg_proc', 'pg_type', 'pg_namespace', 'pg_largeobject_metadata']::regclass[]) catalog
@@ -50,7 +50,7 @@ def _place(step: PrivilegeStep) -> Grant:
 
 
 async def _drop_privileges(conn: Connection, step: DropPrivileges) -> None:
-    """``DROP OWNED`` drops objects, too. The role owned none when the plan was made; one that came since is kept."""
+    """Run ``DROP OWNED``, but roll back if it dropped an object that the role acquired after planning."""
     async with conn.transaction():
         await conn.execute("SET LOCAL track_counts = on")
         try:

@@ -1,4 +1,4 @@
-"""Executor of the step that makes the certificate of a cluster."""
+"""Executes the step that issues a cluster's certificate."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ AUTHORITY_VALID = timedelta(days=3650)
 
 
 async def make_certificate(kube: Kube, step: MakeCertificate) -> None:
-    """Raises LocalError when ``openssl`` is missing or fails, and Conflict when a Secret is somebody else's."""
+    """Issue and store it. Raises LocalError if ``openssl`` fails, and Conflict if a Secret has another owner."""
     authority = await _authority(kube, step.authority)
     pair = await make_pair(step.hosts[0], server_extensions(step.hosts), VALID, authority)
     due = (datetime.now(UTC) + RENEWED).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -34,7 +34,7 @@ async def make_certificate(kube: Kube, step: MakeCertificate) -> None:
 
 
 async def _authority(kube: Kube, manifest: Manifest) -> Pair:
-    """The one that is there. It is never replaced: clients know it."""
+    """Read or create the CA. It is never replaced, because clients trust it."""
     ref = SECRETS.of(manifest)
     if (known := await kube.find(ref)) is None:
         made = await make_pair(f"authority of {ref.namespace}/{ref.name}", AUTHORITY, AUTHORITY_VALID)

@@ -1,4 +1,4 @@
-"""Everything that an executor may use to change the world: built once, passed explicitly."""
+"""The clients and connection details that executors use."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Clients:
     http: aiohttp.ClientSession = field(repr=False)
 
     def check_leadership(self) -> None:
-        """Raise Fenced unless this process certainly leads: asked before Patroni or a database is told anything."""
+        """Raise Fenced unless this process is certainly the leader. Call it before changing Patroni or a database."""
         if self.kube.fence is not None:
             self.kube.fence.check()
 
@@ -39,8 +39,7 @@ class PoolerPods:
 
 @dataclass(frozen=True)
 class Target:
-    """The cluster that the steps are for: where its writable PostgreSQL is, if one is known, who pools for it, and the
-    passwords of its members' Patroni."""
+    """The cluster to act on: its writable PostgreSQL if known, its poolers and its Patroni API passwords."""
 
     database: Address | None = None
     poolers: PoolerPods | None = None

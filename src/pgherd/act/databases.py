@@ -1,8 +1,8 @@
-"""The SQL steps of one plan: one connection for each database, section after section.
+"""Runs a plan's SQL steps, section by section, with one connection per database.
 
-A database that lets nobody in holds back its own steps. A server that is lost holds back all that are left: it is not
-asked again in this run, because each question would wait for the same time-out. What could not be created is remembered
-until the end of the run, so that steps in later sections that need it are left out.
+If a database refuses the login, only its steps are skipped. If the server is unreachable, all remaining steps are
+skipped, because each would wait for the same timeout. Steps that need an object whose creation failed are also skipped,
+even in later sections.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd.postgres.connection import connect
 
 @dataclass
 class SqlRun:
-    """``missing`` are subjects that could not be created; ``lost`` is why the server is not asked any more."""
+    """State of one run. ``missing`` lists objects that could not be created. ``lost`` is the connection error."""
 
     clients: Clients
     target: Target
@@ -64,6 +64,6 @@ class SqlRun:
 
 
 def _all_undone(steps: tuple[SqlStep, ...], error: PgherdError) -> tuple[Failure | LeftOut, ...]:
-    """The first step failed, the others were not tried. Those that ran before a connection was lost can be repeated."""
+    """Report the first step as failed and the rest as skipped. Any that already ran are safe to repeat."""
     first, *others = steps
     return (Failure(first, error), *(LeftOut(step, f"database/{first.inside}") for step in others))

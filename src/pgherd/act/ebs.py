@@ -1,7 +1,7 @@
-"""Volumes of AWS: what they have, and what is asked of them (EC2 API, ``DescribeVolumes`` and ``ModifyVolume``).
+"""Reads and modifies EBS volumes through the EC2 API. All calls block.
 
-``boto3`` is an optional part of pgherd, because it takes 30 MB. It finds credentials, endpoint and certificates in the
-places that AWS' own programs look at. Everything here blocks.
+``boto3`` is an optional dependency because it takes 30 MB. It finds credentials, the endpoint and certificates in the
+standard AWS locations.
 """
 
 from __future__ import annotations
@@ -15,14 +15,16 @@ from typing import Any
 from pgherd.errors import CloudError
 
 WORKING, OPTIMIZING = "modifying", "optimizing"
-"""States of a modification: without effect yet, and with effect, but before AWS takes another one. The second one can
-last for hours. Four modifications in 24 hours are possible."""
+"""States of a modification: not yet effective, and effective but still blocking the next one.
+
+The second can last for hours. AWS allows four modifications in 24 hours.
+"""
 NOT_YET = frozenset({"IncorrectModificationState", "VolumeModificationRateExceeded"})
-"""Codes with which AWS refuses a modification that it takes later."""
+"""Error codes after which a modification can be retried later."""
 
 
 class NotYet(CloudError):
-    """AWS takes the change later."""
+    """AWS cannot accept the modification yet."""
 
 
 @dataclass(frozen=True)
@@ -39,12 +41,12 @@ class EbsVolume:
 
 @dataclass(frozen=True)
 class Ebs:
-    """The volumes of one region; an empty one is that of the operator's surroundings. All methods raise CloudError."""
+    """The volumes in ``region``, or in the default region if it is empty. All methods raise CloudError."""
 
     region: str
 
     def look(self, volume: str) -> EbsVolume:
-        """What it has, and whether AWS works on it."""
+        """Return the volume's properties and modification state."""
         with _told_by(volume):
             client = _client(self.region)
             [present] = client.describe_volumes(VolumeIds=[volume])["Volumes"]
@@ -60,7 +62,7 @@ class Ebs:
         )
 
     def modify(self, volume: str, changes: Mapping[str, int | str]) -> None:
-        """``changes`` by the names of EC2: Size, VolumeType, Iops, Throughput. Raises NotYet, too."""
+        """Request ``changes`` to Size, VolumeType, Iops or Throughput. May also raise NotYet."""
         with _told_by(volume):
             _client(self.region).modify_volume(VolumeId=volume, **changes)
 
@@ -81,7 +83,7 @@ def _client(region: str) -> Any:
 
 @contextmanager
 def _told_by(volume: str) -> Iterator[None]:
-    """Whatever boto3 raises, in one sentence that names the volume."""
+    """Convert boto3 errors to a CloudError that names the volume."""
     try:
         yield
     except CloudError:
@@ -95,7 +97,7 @@ def _told_by(volume: str) -> Iterator[None]:
 
 
 def _changes(client: Any, volume: str) -> Sequence[Mapping[str, Any]]:
-    """AWS refuses the question for a volume that was never changed."""
+    """List the volume's modifications. AWS reports an error if there are none."""
     try:
         changes: Sequence[Mapping[str, Any]] = client.describe_volumes_modifications(VolumeIds=[volume])[
             "VolumesModifications"

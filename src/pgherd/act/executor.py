@@ -1,9 +1,9 @@
-"""Running a plan, section by section.
+"""Runs a plan, section by section.
 
-A section stops at its first failing step, unless its steps are independent. Sections that need a failed one are
-skipped, the others run. SQL steps go on after a failure: only those that need what a refused one would have created are
-left out, in whatever section they stand (spec lifecycle 4.6). Whatever a step raises becomes a :class:`Failure`: no
-error of one cluster leaves here but cancellation and the loss of leadership, which ends all work.
+A section stops at its first failure unless its steps are independent. Sections that depend on a failed one are skipped.
+SQL steps continue after a failure, except those, in any section, that need an object whose creation failed (spec
+lifecycle 4.6). A step's error becomes a :class:`Failure`. Cancellation and loss of leadership propagate and stop all
+work.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ from pgherd.plan.steps import (
 from pgherd.plan.volumes.provider import AdjustVolume
 
 Watcher = Callable[[Step], None]
-"""Told of each step just before it runs, for events and logs."""
+"""Called just before each step, to record events and logs."""
 
 
 async def act(plan: Plan, clients: Clients, target: Target, starting: Watcher) -> Outcome:

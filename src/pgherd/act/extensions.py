@@ -1,9 +1,9 @@
-"""Creating and updating extensions, whose scripts run with the rights of a superuser.
+"""Creates and updates extensions safely.
 
-A script finds names in the schema of its extension. Whoever may create there could put a function in the way, and the
-script would call it. So an extension that can be moved is created, and updated, in a schema that nobody else can see
-before the end of the transaction, and is moved to its place then. For the others, and for the extensions that a script
-needs, the places are searched for functions and operators of other people while nobody can add any.
+Extension scripts run as a superuser and resolve names in the extension's schema. A role that can create objects there
+could make a script call its own function. A relocatable extension is therefore installed in a new schema, invisible
+outside the transaction, and then moved. For other extensions and for dependencies, the schemas are checked under a lock
+for functions and operators of non-superusers.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pgherd.errors import DatabaseError
 from pgherd.plan.databases.schema_steps import CreateExtension, ExtensionStep, UpdateExtension
 from pgherd.postgres.connection import Connection, fetch
 
-# Of the version that will be there: whether it can be moved, and the schemas of the extensions that it needs.
+# For the default version: whether it is relocatable, and the schemas of its dependencies.
 _VERSION = """
 SELECT v.relocatable, ARRAY(SELECT n.nspname::text FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace
                              WHERE e.extname = ANY (v.requires))
@@ -36,7 +36,7 @@ SELECT concat(n.nspname, '.', o.name)
 
 
 async def create_extension(conn: Connection, step: CreateExtension) -> None:
-    """Nothing happens when it is there already. Raises DatabaseError when its script could run code of others."""
+    """Create the extension unless it exists. Raises DatabaseError if its script could run untrusted code."""
     name, target = sql.Identifier(step.extension), sql.Identifier(step.schema)
     if await fetch(conn, "SELECT FROM pg_extension WHERE extname = %s", step.extension):
         return
@@ -54,7 +54,7 @@ async def create_extension(conn: Connection, step: CreateExtension) -> None:
 
 
 async def update_extension(conn: Connection, step: UpdateExtension) -> None:
-    """Raises DatabaseError when its script could run code of others."""
+    """Update the extension. Raises DatabaseError if its script could run untrusted code."""
     name = sql.Identifier(step.extension)
     update = sql.SQL("ALTER EXTENSION {} UPDATE TO {}").format(name, sql.Literal(step.version))
     text = "SELECT n.nspname, e.extrelocatable FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace"
@@ -73,7 +73,7 @@ async def update_extension(conn: Connection, step: UpdateExtension) -> None:
 
 
 async def _schema_of_its_own(conn: Connection) -> sql.Identifier:
-    """Its name cannot be guessed, so nobody can have taken it."""
+    """Create a schema with a random name, which no user can have claimed."""
     own = sql.Identifier(f"pgherd_{secrets.token_hex(8)}")
     await conn.execute(sql.SQL("CREATE SCHEMA {}").format(own))
     return own

@@ -14,7 +14,7 @@ Interruption = RestartMember | RecreatePod | Switchover | Failover | TakeOver | 
 
 
 async def interrupt(clients: Clients, target: Target, step: Interruption) -> None:
-    """Run it. Raises what the executors of the steps raise."""
+    """Run the step with the poolers paused. Errors of the step propagate."""
     kube, patroni = clients.kube, Members(clients.http, target.patroni)
     match step:
         case RestartMember():

@@ -1,7 +1,7 @@
-"""Executors of the steps that ask Patroni for something.
+"""Executes the steps that call Patroni.
 
-An address may belong to another pod by now, of another cluster even. So a member is asked who it is before it is told
-anything that it would do for anybody.
+A pod's address may have been reused, even by another cluster. So the member's identity is checked before any request
+that does not name its target.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Switchov
 
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0
-"""Seconds for a leader to answer that may be dead."""
+"""Seconds to wait for a leader that may be dead."""
 
 
 async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration) -> None:
@@ -33,9 +33,9 @@ async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration)
 
 
 async def restart(patroni: Members, step: RestartMember) -> None:
-    """Restart one member. That no restart is pending any more, or that it has been restarted since, is as good.
+    """Restart a member, unless it has already restarted or no longer needs to.
 
-    Raises Unreachable when Patroni is busy with another action on the member: the next look tells what that was.
+    Raises Unreachable if Patroni is busy with another action. The next pass observes the result.
     """
     client = patroni.at(step.address)
     status = await client.status()
@@ -54,11 +54,10 @@ async def restart(patroni: Members, step: RestartMember) -> None:
 
 
 async def switchover(patroni: Members, step: Switchover) -> None:
-    """Hand over; returns when Patroni says that the candidate leads.
+    """Switch over, and return once the candidate is the leader.
 
-    Any member can be asked. A leader whose pod is older than the superuser's password refuses ours; its candidate has
-    been made anew by then. Raises Unreachable when Patroni itself does not know what came of it (503): the next look
-    tells.
+    If the leader's pod predates the superuser's password, it rejects the login. The request then goes to the candidate,
+    which has already been recreated. Raises Unreachable if Patroni does not know the outcome (503).
     """
     try:
         try:
@@ -74,7 +73,7 @@ async def switchover(patroni: Members, step: Switchover) -> None:
 
 
 async def operate(patroni: Members, step: Failover | ReloadMember | RebuildMember) -> None:
-    """What only a ``PostgresOperation`` asks of a member."""
+    """Run a step that only a ``PostgresOperation`` requests."""
     match step:
         case Failover():
             await failover(patroni, step)
@@ -85,9 +84,9 @@ async def operate(patroni: Members, step: Failover | ReloadMember | RebuildMembe
 
 
 async def failover(patroni: Members, step: Failover) -> None:
-    """Have Patroni promote the member; raises Unreachable when Patroni itself does not know what came of it.
+    """Promote the member. Raises Unreachable if Patroni does not know the outcome.
 
-    Raises PatroniError when another member leads and takes writes by now: rows that only that one has would be lost.
+    Raises PatroniError if another member has become the primary, because its newest rows would be lost.
     """
     client = patroni.at(step.address)
     _require(step.address, step.member, (await client.status()).name)
@@ -103,7 +102,7 @@ async def failover(patroni: Members, step: Failover) -> None:
 
 
 async def _is_primary(patroni: Members, leader: Member) -> bool:
-    """By its own word: what others know of a member that has died is old."""
+    """Ask the member itself, because other members have stale information about one that has died."""
     try:
         status = await patroni.at(leader.host, timeout=ALIVE_WITHIN).status()
     except (PatroniError, Unreachable):
@@ -119,7 +118,7 @@ async def reload(patroni: Members, step: ReloadMember) -> None:
 
 
 async def rebuild(patroni: Members, step: RebuildMember) -> None:
-    """Have a replica copy its data anew; returns when that has begun."""
+    """Start reinitializing a replica, without waiting for the copy."""
     client = patroni.at(step.address)
     status = await client.status()
     _require(step.address, step.member, status.name)
@@ -130,6 +129,6 @@ async def rebuild(patroni: Members, step: RebuildMember) -> None:
 
 
 def _require(address: str, member: str, name: str) -> None:
-    """Raises Unreachable. Patroni before 3.3 does not say its name, and then nothing is known against it."""
+    """Raise Unreachable if the names differ. Patroni before 3.3 reports no name, which is accepted."""
     if name and name != member:
         raise Unreachable(f"Patroni at {address} is {name} now, not {member}; the next pass retries")

@@ -24,17 +24,16 @@ from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, DrawLogin, For
 from pgherd.postgres.passwords import draw_password
 
 REPLACED = frozenset({"PodDisruptionBudget"})
-"""Kinds that are deleted and made anew where they may not be patched, as with the reference's role (spec deployment
-2.4): nothing is lost with them."""
+"""Kinds that are safe to recreate if patching is forbidden, as under the Zalando role (spec deployment 2.4)."""
 UNDECLARED = "field not declared in schema"
-"""How an apply is answered (500) when the definition of a kind declares no fields; a create goes through."""
+"""Error text (500) of an apply when the CRD declares no fields. A create succeeds in that case."""
 
 
 async def apply(kube: Kube, step: Apply) -> None:
-    """Apply; what would be created must not exist as somebody else's.
+    """Apply a manifest.
 
-    Raises Conflict when an object of this name exists without our labels, or selects other pods: it is never taken over
-    silently.
+    Raises Conflict if the name is taken by an object with other labels or another pod selector. Such an object is never
+    adopted silently.
     """
     manifest = step.manifest
     resource = resource_of(manifest["kind"])
@@ -59,7 +58,7 @@ async def apply(kube: Kube, step: Apply) -> None:
 
 
 async def _create_shared(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
-    """One that exists stays as it is, also where its creation is refused before anybody looks whether it does."""
+    """Create a shared object unless it exists. The server checks permissions before it checks existence."""
     try:
         await kube.create(ref.resource, manifest)
     except AlreadyExists:
@@ -70,7 +69,7 @@ async def _create_shared(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
 
 
 async def _apply_new(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
-    """One request for what does not exist. Only a refusal makes us look whose object it is."""
+    """Create an object in one request. Ownership is checked only after a conflict."""
     try:
         await kube.apply(ref.resource, manifest, absent=True)
     except Conflict:
@@ -79,7 +78,7 @@ async def _apply_new(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
 
 
 async def _write_whole(kube: Kube, step: Apply, *, anew: bool) -> None:
-    """Without an apply: made, or, if it is there, made anew or merged."""
+    """Write without server-side apply: create the object, or recreate or merge the existing one."""
     manifest = step.manifest
     ref = resource_of(manifest["kind"]).of(manifest)
     current = await kube.find(ref)
@@ -94,7 +93,7 @@ async def _write_whole(kube: Kube, step: Apply, *, anew: bool) -> None:
 
 
 async def adopt(kube: Kube, step: Adopt) -> None:
-    """Pods first: what they were made from must be known before the former operator's StatefulSet is overwritten."""
+    """Adopt a cluster. Pods are marked with their template before the previous StatefulSet is overwritten."""
     for name, uid in step.pods:
         marks = {"metadata": {"annotations": {TEMPLATE_DIGEST: step.digest}}}
         await _patch_only(kube, PODS.at(step.namespace, name), marks, uid)
@@ -106,12 +105,11 @@ async def adopt(kube: Kube, step: Adopt) -> None:
 
 
 async def create_secret(kube: Kube, step: CreateSecret) -> None:
-    """Create, marked with what is kept up later, so that the next look has nothing to do.
+    """Create a Secret, stamped so that the next pass finds nothing to apply.
 
-    The content belongs to the creation, so no later apply of labels and annotations can take it away.
-
-    A Secret that exists keeps its content and gets our labels, so that the next look finds it. Raises Conflict then:
-    the rest of this plan was made with a password that is not the role's.
+    The create request owns the content, so a later apply of metadata cannot remove it. An existing Secret keeps its
+    content and gets our labels, so that the cache sees it. That case raises Conflict, because the rest of the plan has
+    the wrong password.
     """
     resource = resource_of("Secret")
     try:
@@ -126,13 +124,13 @@ async def create_secret(kube: Kube, step: CreateSecret) -> None:
 
 
 async def draw_login(kube: Kube, step: DrawLogin) -> None:
-    """Put the next login into the Secret. Raises Conflict when the Secret is not as it was seen."""
+    """Store the next login in the Secret. Raises Conflict if the Secret has changed."""
     login = {NEXT_USERNAME: encoded(step.login), NEXT_PASSWORD: encoded_secret(draw_password())}
     await kube.patch(SECRETS.at(step.namespace, step.secret), {"data": login}, version=step.resource_version)
 
 
 async def delete(kube: Kube, step: Delete) -> None:
-    """Delete exactly the object that was seen; when it is gone, or another one bears its name, nothing happens."""
+    """Delete the observed object. Does nothing if it is gone or was replaced."""
     ref = resource_of(step.kind).at(step.namespace, step.name)
     try:
         only = Preconditions(uid=step.uid, version=step.resource_version)
@@ -160,7 +158,7 @@ async def forget_state(kube: Kube, step: ForgetState) -> None:
 
 
 async def patch_object(kube: Kube, step: PatchObject) -> None:
-    """Merge patch; an object that is gone needs none. Raises Conflict when the object is another one than was seen."""
+    """Merge-patch an object unless it is gone. Raises Conflict if it was replaced."""
     ref = resource_of(step.kind).at(step.namespace, step.name)
     with suppress(NotFound):
         if step.uid:
@@ -170,10 +168,9 @@ async def patch_object(kube: Kube, step: PatchObject) -> None:
 
 
 async def _patch_only(kube: Kube, ref: Ref[Any], patch: Manifest, uid: str) -> None:
-    """Patch the object with this uid. Raises Conflict when another one bears its name now.
+    """Patch the object with this UID. Raises Conflict if it was replaced.
 
-    A uid in the patch is a precondition; an API server refuses another one as a conflict, or as a field that cannot be
-    changed.
+    A UID in the patch acts as a precondition. API servers report a mismatch as a conflict or as an immutable field.
     """
     try:
         await kube.patch(ref, {**patch, "metadata": {**patch.get("metadata", {}), "uid": uid}})
@@ -191,7 +188,7 @@ def _refuse_others(current: View | None, manifest: Manifest) -> None:
 
 
 def _refuse_foreign(current: View, manifest: Manifest) -> None:
-    """An object without the labels of this cluster belongs to somebody; one without any labels was prepared for us."""
+    """Raise Conflict if the object has another owner. One without any labels counts as prepared for this cluster."""
     claimed = claimed_by(current)
     if claimed and claimed != manifest["metadata"].get("annotations", {}).get(CLUSTER):
         metadata = manifest["metadata"]
@@ -214,9 +211,9 @@ def _refuse_foreign(current: View, manifest: Manifest) -> None:
 
 
 def _refuse_other_pods(current: View, manifest: Manifest) -> None:
-    """No cache showed it, so its labels name no cluster, yet it does its work for other pods than ours would.
+    """Raise Conflict if an uncached object selects other pods than ours would.
 
-    It is so for all that a cluster has when the label that names clusters (``cluster_name_label``) was changed.
+    This applies to all of a cluster's objects after ``cluster_name_label`` is changed.
     """
     match current:
         case Service():

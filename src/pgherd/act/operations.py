@@ -17,7 +17,7 @@ from pgherd.plan.steps import Step
 
 
 async def create(kube: Kube, step: CreateOperation) -> None:
-    """Create it; one of this name was created for the same reason."""
+    """Create the operation. An existing one with this name serves the same purpose."""
     try:
         await kube.create(POSTGRES_OPERATIONS, step.manifest)
     except AlreadyExists:
@@ -25,9 +25,9 @@ async def create(kube: Kube, step: CreateOperation) -> None:
 
 
 async def run_for(clients: Clients, step: ForOperation, run: Callable[[Step], Awaitable[None]]) -> None:
-    """Run the step; Patroni's refusal ends the operation and is no failure of the cluster.
+    """Run the step. If Patroni refuses, the operation fails but the cluster does not.
 
-    Whatever else is raised leaves here: the operation goes on, and the next pass sees what came of it.
+    Other errors propagate. The operation then stays open, and the next pass observes the result.
     """
     try:
         await run(step.step)
@@ -42,7 +42,7 @@ async def run_for(clients: Clients, step: ForOperation, run: Callable[[Step], Aw
 
 
 async def request_backup(kube: Kube, step: RequestBackup) -> None:
-    """Raises Conflict when another pod bears the name now, PatroniError, which ends the operation, when it refuses."""
+    """Request a base backup. Raises Conflict if the pod was replaced, and PatroniError if it refuses."""
     ref = PODS.at(step.namespace, step.pod)
     pod = await kube.get(ref)
     if pod.metadata.uid != step.uid:

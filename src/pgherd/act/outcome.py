@@ -1,4 +1,4 @@
-"""What came of a plan."""
+"""The result of running a plan."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pgherd.errors import PgherdError
 from pgherd.plan.steps import Step
 
 _SHOWN = 3
-"""Steps that are named for one missing thing; a status has room for sentences, not for lists."""
+"""Maximum steps listed per missing object, to keep the status short."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ class Outcome:
 
     @property
     def waiting(self) -> Iterator[str]:
-        """What waits for what, one sentence for each missing thing."""
+        """One sentence per missing object, listing the steps that wait for it."""
         waiting: dict[str, list[str]] = {}
         for item in self.left_out:
             waiting.setdefault(item.missing, []).append(item.step.describe())

@@ -1,7 +1,7 @@
-"""Clients of the poolers wait between two transactions while the primary changes, and notice nothing but the time.
+"""Pauses pooler clients between transactions while the primary changes, so that they see only a delay.
 
-Only pods of our own image can do that (``src/pgherd_pooler/gate.py`` has the protocol). Others do not answer,
-and their clients lose their connections, as without a pooler. A gate opens by itself, whatever becomes of the operator.
+This needs pgherd's pooler image (see ``src/pgherd_pooler/gate.py``). With other images, clients lose their connections.
+A gate reopens by itself even if the operator dies.
 """
 
 from __future__ import annotations
@@ -22,18 +22,20 @@ logger = logging.getLogger(__name__)
 SHORT = 20
 """Seconds that clients wait at most for another leader: twice what Patroni needs."""
 LONG = 110
-"""Seconds that clients wait at most while data are exchanged, or the only member starts again. PgBouncer ends clients
-that have waited for 120 s (``query_wait_timeout``)."""
+"""Maximum pause in seconds during a data swap or a restart of the only member.
+
+PgBouncer disconnects clients after 120 s (``query_wait_timeout``).
+"""
 
 
 @asynccontextmanager
 async def clients_wait(
     http: aiohttp.ClientSession, poolers: PoolerPods, seconds: int = SHORT, *, at_once: bool = False
 ) -> AsyncIterator[None]:
-    """Close all gates, run the block, and open them when the primary takes writes, after so many ``seconds`` at the
-    latest. Never raises anything of its own.
+    """Close all gates for the block. They reopen when the primary accepts writes, or after ``seconds``.
 
-    ``at_once``: the block does not wait for the end of transactions. Without a primary they cannot end.
+    Raises no errors of its own. With ``at_once``, the block does not wait for open transactions, which cannot finish
+    without a primary.
     """
     closing = asyncio.gather(
         *(_ask(http, poolers, gate, f"/pause?seconds={seconds}", seconds) for gate in poolers.gates)

@@ -1,4 +1,4 @@
-"""Running steps about schemas, privileges and extensions: each in one transaction, and each can be repeated."""
+"""Executes schema, privilege and extension steps. Each is transactional and idempotent."""
 
 from __future__ import annotations
 
@@ -50,8 +50,11 @@ async def _create_schema(conn: Connection, step: CreateSchema) -> None:
 
 
 async def _alter_default_privileges(conn: Connection, step: AlterDefaultPrivileges) -> None:
-    """What is there is listed a second time after the commit: an object that was made meanwhile, by a transaction that
-    did not see the new default privileges, is in no list before."""
+    """Set default privileges and grant them on existing objects.
+
+    Objects are listed again after the commit, to catch those created by concurrent transactions that did not see the
+    new defaults.
+    """
     defaults = statements.alter_default_privileges(Creator(step.creator, step.schema), step.granted)
     await execute_together(conn, [*await _grants_on_objects(conn, step), *defaults])
     if late := await _grants_on_objects(conn, step):

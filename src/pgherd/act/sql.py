@@ -1,11 +1,10 @@
-"""Running SQL steps against one connection, which is to the database that they are about.
+"""Executes SQL steps on one connection.
 
-Each step is a transaction of its own and can be repeated: what exists already is altered instead of created. One
-refused step holds back those that need what it would have created, and no others (spec lifecycle 4.6); a lost
-connection holds back all.
+Each step is one idempotent transaction: an existing object is altered instead of created. A failed step blocks only the
+steps that depend on it (spec lifecycle 4.6). A lost connection blocks all.
 
-While a statement carries a verifier the server is told to keep it out of logs and statistics, because a verifier allows
-guessing, and an md5 one allows logging in.
+Statements that contain a password verifier are kept out of server logs and statistics. A verifier allows offline
+guessing, and an MD5 verifier allows logging in.
 """
 
 from __future__ import annotations
@@ -181,7 +180,7 @@ async def _verifier(conn: Connection, step: CreateRole | AlterRole) -> Secret | 
 
 
 async def _execute(conn: Connection, statement: sql.Composed, *, silent: bool = False) -> None:
-    """One statement, which is a transaction by itself; the server is asked once, also where it is to be silent."""
+    """Execute one statement in one round trip. ``silent`` keeps it out of the server's logs."""
     if not silent:
         await conn.execute(statement)
         return

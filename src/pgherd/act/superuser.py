@@ -1,6 +1,6 @@
-"""Letting the superuser in again: psql inside the primary's pod, whose socket trusts everybody (spec instance 1.9).
+"""Resets the superuser's password with psql over the trusted socket in the primary's pod (spec instance 1.9).
 
-Only a verifier leaves this program, and only as input of the command: arguments are in audit logs and process lists.
+Only a verifier is sent, and only on standard input, because arguments appear in audit logs and process lists.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ _QUIET = (
 
 
 async def set_password(kube: Kube, step: SetSuperuserPassword) -> None:
-    """Set it, unless the database has it already.
+    """Set the superuser's password.
 
-    Raises Conflict when another pod bears the name now, Forbidden when the operator may not run commands in pods,
-    DatabaseError when psql fails, or when the password is right and the login is refused for another reason.
+    Raises Conflict if the pod was replaced, and Forbidden without permission to exec. Raises DatabaseError if psql
+    fails, or if the password is already correct and the login fails for another reason.
     """
     pod = await kube.get(PODS.at(step.namespace, step.pod))
     if pod.metadata.uid != step.uid:

@@ -1,8 +1,8 @@
-"""The program in a database pod that upgrades it, called as the reference operator does it (spec lifecycle 6.4).
+"""Runs the upgrade program in a database pod, with the Zalando operator's interface (spec lifecycle 6.4).
 
-Unlike there, the call returns at once: the program goes on when this connection, the operator or the API server does
-not. Its words stay in ``last_upgrade.log`` in the pod. How far it is stands on the pod (``facts.upgrades``): our own
-image writes it there, and for the reference's image, whose program only writes its log and ends, the operator does.
+The program runs in the background, so it survives the loss of the connection, the operator or the API server. It logs
+to ``last_upgrade.log``. Progress is reported on the pod (``facts.upgrades``): by pgherd's image itself, or by the
+operator for Spilo, whose script only writes a log.
 """
 
 from __future__ import annotations
@@ -40,9 +40,9 @@ TIMEOUT = 30.0
 CRITICAL = "critical-operation"
 """Label of pods that may not be evicted (spec objects 7). Patroni takes it off where it runs."""
 BY_SCRIPT = "by its script"
-"""What a pod answers whose program says nothing on the pod."""
-# The variable is empty in a container; on one machine the pod's files lie below it. Root is what the reference's image
-# may run as. The home is read-only in restricted pods, and /run is not.
+"""Output that identifies an image whose script does not report its progress."""
+# PGHERD_POD_ROOT is empty in a container; under localkube it holds the pod's files. Spilo may run as root. In
+# restricted pods the home directory is read-only, but /run is writable.
 AS_POSTGRES = """
 for folder in "$PGHERD_POD_ROOT${{PGHOME:-/home/postgres}}" "$PGHERD_POD_ROOT"/run; do
   if [ -w "$folder" ]; then break; fi
@@ -53,8 +53,8 @@ test -e "$program" || {{ echo "this image has no /scripts/inplace_upgrade.py" >&
 script={script}
 if [ "$(id -u)" = 0 ]; then exec su postgres -c "$script"; else exec sh -c "$script"; fi
 """
-# The reference's program takes the number of members and nothing else, and prefers the folder of the programs in
-# SPILO_CONFIGURATION to PGVERSION (spec instance 1.19). It begins once for each operation.
+# Spilo's script takes only the number of members, and prefers the bin directory in SPILO_CONFIGURATION to PGVERSION
+# (spec instance 1.19). It is started once per operation.
 START = f"""
 export PGVERSION={{version}} PGHERD_OPERATION={{operation}}
 : >last_upgrade.log || exit 1
@@ -77,13 +77,13 @@ export PGVERSION={version} PGHERD_OPERATION={operation}
 setsid python3 "$program" {arguments} >>last_upgrade.log 2>&1 </dev/null &
 """
 HELD = 'touch "$PGHERD_POD_ROOT${PGROOT:-/home/postgres/pgdata/pgroot}/upgrade/held"'
-"""The pod looks for this file: clients wait (``pgherd_instance.upgrade.stop``)."""
+"""Tells the pod that clients are paused (``pgherd_instance.upgrade.stop``)."""
 NOTHING = {"pgherd": None}
-"""A change of Patroni's configuration that changes nothing. It has each member look at the store."""
+"""A no-op configuration patch, which makes a member read the DCS immediately."""
 READY_WITHIN, STOPS_WITHIN = 60.0, 10.0
-"""Seconds. Whatever takes longer goes on without the poolers."""
+"""Timeouts in seconds. After them the step continues without the poolers."""
 EVERY = 0.1
-# Whether it runs is asked before its status: it may end between the two.
+# Check the process before the status file, because it may exit in between.
 READ = """
 if [ "$(cat last_upgrade.operation 2>/dev/null)" != {operation} ]; then echo gone; exit; fi
 if kill -0 "$(cat last_upgrade.pid)" 2>/dev/null; then state=runs; else state=gone; fi
@@ -93,8 +93,11 @@ tail -n 1 last_upgrade.log
 
 
 async def run(kube: Kube, step: StartUpgrade | CopyBeside | GiveUp | ReadUpgrade | ForgetFormerData) -> None:
-    """Raises Conflict when another pod bears the name now, Forbidden when the operator may not run commands in pods,
-    and PgherdError with the program's words when it fails."""
+    """Run the step in the pod.
+
+    Raises Conflict if the pod was replaced, Forbidden without permission to exec, and PgherdError with the program's
+    output if it fails.
+    """
     match step:
         case StartUpgrade():
             await _start(kube, step)
@@ -142,8 +145,7 @@ async def _start(kube: Kube, step: StartUpgrade) -> None:
 
 
 async def take_over(kube: Kube, patroni: Members, step: TakeOver, gate: AbstractAsyncContextManager[None]) -> None:
-    """Have the pod prepare the change, and keep clients waiting in ``gate`` from the end of its server on; raises as
-    :func:`run`. They go on when the other version serves."""
+    """Prepare the cutover, then pause clients in ``gate`` until the other version runs. Raises as :func:`run`."""
     version, operation = shlex.quote(step.version), shlex.quote(step.operation)
     arguments = "--back --wait" if step.returns else "--go"
     await _run(kube, step, IN_BACKGROUND.format(version=version, operation=operation, arguments=arguments))
@@ -155,15 +157,14 @@ async def take_over(kube: Kube, patroni: Members, step: TakeOver, gate: Abstract
 async def exchange(
     kube: Kube, patroni: Members, step: TakeOver | ExchangeData, gate: AbstractAsyncContextManager[None]
 ) -> None:
-    """Let the pod go on, which waits until clients do; raises as :func:`run`."""
+    """Pause clients, then release the pod that is waiting for this. Raises as :func:`run`."""
     async with gate:
         await _run(kube, step, HELD)
         await becomes_silent(patroni, step.address, STOPS_WITHIN)
 
 
 async def name_data(kube: Kube, patroni: Members, step: NameData, gate: AbstractAsyncContextManager[None]) -> None:
-    """Members look at the store every ten seconds, so they are told to do it now. Clients wait from the moment on at
-    which the leader exchanges its data."""
+    """Publish which data to use, with clients paused. Members are woken because they poll only every 10 s."""
     async with gate:
         await objects.patch_object(kube, step)
         for address in step.addresses:
@@ -183,8 +184,10 @@ async def recreate(kube: Kube, patroni: Members, step: RecreatePod, gate: Abstra
 
 
 async def becomes_silent(patroni: Members, address: str, seconds: float) -> None:
-    """Wait until the Patroni there has ended, which it does before its server. Until then the present server takes
-    writes, and the poolers would let their clients go on."""
+    """Wait until Patroni has exited, which it does before its server.
+
+    Until then the old server accepts writes, and the poolers would resume too early.
+    """
     await _becomes_true(seconds, lambda: _has_stopped(patroni, address))
 
 
@@ -213,7 +216,7 @@ async def _has_stopped(patroni: Members, address: str) -> bool:
 
 
 async def _read(kube: Kube, step: ReadUpgrade) -> None:
-    """Write on the pod how far the script of the reference's image is."""
+    """Copy the progress of Spilo's script to the pod's annotation."""
     answer = await _run(kube, step, READ.format(operation=shlex.quote(step.operation)))
     state, _, line = answer.partition("\n")
     match state.strip():
@@ -236,7 +239,7 @@ async def _report(kube: Kube, step: StartUpgrade | ReadUpgrade, operation: str, 
 
 
 async def _run(kube: Kube, step: PodProgram, script: str) -> str:
-    """What the script says, run as the user ``postgres`` in that user's folder."""
+    """Run a script as ``postgres`` in that user's directory and return its output."""
     ref = PODS.at(step.namespace, step.member)
     pod = await kube.get(ref)
     if pod.metadata.uid != step.uid:

@@ -1,7 +1,7 @@
-"""Executor of the step that adjusts a volume through its provider's API.
+"""Executes the step that modifies a volume through the provider's API.
 
-It never waits: AWS is told, and a later step looks how far it is. It begins with a look at the volume, so a step
-that is repeated after a crash asks for nothing twice.
+It never waits; a later step checks the progress. It reads the volume first, so repeating it after a crash sends no
+duplicate request.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ esac
 
 
 class Volumes(Protocol):
-    """What is asked of a provider. Both calls block and raise CloudError."""
+    """The interface of a volume provider. Both calls block and raise CloudError."""
 
     def look(self, volume: str) -> EbsVolume: ...
 
@@ -40,7 +40,7 @@ class Volumes(Protocol):
 
 
 async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
-    """Raises CloudError when the volume is none of AWS, or AWS refuses."""
+    """Start or finish the modification. Raises CloudError if the volume is not on EBS or AWS refuses."""
     volume = await _volume(kube, step.volume)
     present = await asyncio.to_thread(provider.look, volume.ebs_id)
     later = present.is_optimizing
@@ -63,7 +63,7 @@ async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
 
 
 def differences(wish: Wish, present: EbsVolume) -> dict[str, int | str]:
-    """What has to change, by the names of EC2. A volume never shrinks."""
+    """Return the required changes as EC2 parameters. A volume never shrinks."""
     changes: dict[str, int | str] = {}
     if wish.size > present.size:
         changes["Size"] = wish.size

@@ -1,8 +1,6 @@
-"""The optional validating webhook: what the API server asks before it stores one of our objects (spec lifecycle W-19).
+"""The optional validating admission webhook (spec lifecycle W-19).
 
-===============  ===================================================================
-``review``       one question and its answer, pure
-``certificate``  the key that the API server trusts: made, renewed, shared by all operators
-``webhook``      the server, and how the API server learns of the certificate
-===============  ===================================================================
+* ``review``: decides on one request (pure)
+* ``certificate``: issues and renews the certificate that all operators share
+* ``webhook``: the server, and the registration of its certificate
 """

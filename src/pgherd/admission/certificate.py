@@ -1,7 +1,7 @@
-"""The certificate of the webhook, kept in a Secret that all operators of an installation share.
+"""The webhook's certificate, kept in a Secret that all operators of an installation share.
 
-Nobody but the API server has to trust it, and the API server is told so directly. So the certificate signs itself. When
-it is renewed, the API server trusts the former one beside it, until every operator has taken the new one.
+It is self-signed, because only the API server must trust it. After a renewal the previous certificate stays trusted, so
+that every operator has time to load the new one.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Certificate:
     hosts: str = ""
 
     def is_due(self, hosts: Sequence[str], now: datetime) -> bool:
-        """Whether a new one has to be made: it is old, or for other names."""
+        """True if the certificate is due for renewal or covers other hosts."""
         return bool(due({HOSTS: self.hosts, RENEW_AFTER: self.renew_after}, hosts, now))
 
     def manifest(self, namespace: str, name: str) -> dict[str, Any]:
@@ -72,7 +72,7 @@ async def make(hosts: Sequence[str], former: Certificate | None = None) -> Certi
 
 
 def use(context: ssl.SSLContext, certificate: Certificate) -> None:
-    """Have all connections from now on use it. Raises LocalError for one that cannot be read."""
+    """Use the certificate for new connections. Raises LocalError if it is invalid."""
     with file_in_memory(certificate.chain) as chain, file_in_memory(certificate.key.reveal()) as key:
         try:
             context.load_cert_chain(chain, key)

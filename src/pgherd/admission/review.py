@@ -1,12 +1,11 @@
-"""A question of the API server → the answer: the checks of ``pgherd validate``, and the protection of deletions.
+"""Decides admission requests with the checks of ``pgherd validate`` and with deletion protection.
 
 Invariants:
 
-* What is refused here would be refused by the operator, too, in the same words: a condition says them when nobody asks
-  the webhook.
-* Who changes an object is told only of faults that are new. An object that was stored with a fault can still be edited
-  step by step, labelled, and deleted.
-* What the operator would only remark on is allowed, with a warning that ``kubectl`` prints.
+* The operator would reject the same errors, with the same message in a condition.
+* An update is rejected only for new errors. An invalid stored object can still be fixed gradually, labelled and
+  deleted.
+* Anything that the operator only warns about is allowed, with a warning that ``kubectl`` prints.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from pgherd.facts.postgresql import CONTROLLER
 from pgherd.plan.deletion.tear_down import unconfirmed
 
 NAMESPACE_CONTROLLER = "system:serviceaccount:kube-system:namespace-controller"
-"""Who deletes what is in a namespace that goes. A refusal would protect nothing: pods and volumes go all the same."""
+"""Empties deleted namespaces. Refusing it would protect nothing, because pods and volumes are deleted anyway."""
 CLUSTER = "postgresql"
 
 
@@ -60,7 +59,7 @@ def answer(review: Mapping[str, Any], policy: Policy) -> dict[str, Any]:
 
 
 def judge(request: Mapping[str, Any], policy: Policy) -> Verdict:
-    """Whether the change may be made."""
+    """Allow or reject the change."""
     new, old = request.get("object") or {}, request.get("oldObject") or {}
     known = new or old
     is_cluster = request["kind"]["kind"] == CLUSTER
@@ -102,7 +101,7 @@ def _check(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bo
 
 
 def _content(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """What people write, all but the metadata."""
+    """Return the object without its metadata and status."""
     return {key: value for key, value in obj.items() if key not in ("metadata", "status")}
 
 

@@ -1,8 +1,8 @@
-"""The server that the API server asks, and how the API server learns of its certificate.
+"""The webhook server and the registration of its certificate.
 
-Invariant: every operator answers, whether it leads or not; only the leader writes (the Secret with the certificate, and
-the authorities in the ``ValidatingWebhookConfiguration``). What goes wrong here ends nothing: with the chart's
-``failurePolicy: Ignore`` objects are then stored unchecked, and the operator says their faults in a condition.
+Invariant: every operator serves requests, but only the leader writes the Secret and the CA bundle in the
+``ValidatingWebhookConfiguration``. Failures here are not fatal. With the chart's ``failurePolicy: Ignore``, objects are
+then stored unchecked, and the operator reports their errors in a condition.
 """
 
 from __future__ import annotations
@@ -34,16 +34,16 @@ logger = logging.getLogger(__name__)
 EVERYWHERE = Binding("", 9443)
 """All addresses of the pod, at the port that the chart's Service leads to."""
 LOOK = 60.0
-"""Seconds between two looks at the certificate: somebody else may renew it."""
+"""Seconds between checks of the certificate, which another process may renew."""
 LARGEST = 8 * 1024 * 1024
-"""Bytes of a question: an API server accepts objects of 3 MiB, and sends the former one, too."""
+"""Maximum request size in bytes. A request holds the old and the new object, of up to 3 MiB each."""
 RETRY = 5.0
-"""Seconds until a certificate that could not be had is looked for again."""
+"""Seconds between retries while there is no certificate."""
 
 
 @dataclass(frozen=True)
 class WebhookSettings:
-    """``name`` of the ``ValidatingWebhookConfiguration``; ``given``: the Secret has another keeper, as cert-manager."""
+    """``name`` is the ``ValidatingWebhookConfiguration``. ``given``: a tool such as cert-manager owns the Secret."""
 
     name: str
     namespace: str
@@ -53,7 +53,7 @@ class WebhookSettings:
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str], namespace: str) -> WebhookSettings:
-        """``PGHERD_WEBHOOK`` is set. Raises PgherdError for a place to listen that cannot be read."""
+        """Read the settings. Requires ``PGHERD_WEBHOOK``. Raises PgherdError for an invalid listen address."""
         name, secret = environment["PGHERD_WEBHOOK"], environment.get("PGHERD_WEBHOOK_SECRET", "")
         place = environment.get("PGHERD_WEBHOOK_LISTEN", "")
         binding = (parse_binding(place) if place else None) or EVERYWHERE
@@ -83,7 +83,7 @@ class Webhook:
         raise AssertionError("both end only by cancellation")
 
     async def handle(self, request: BaseRequest) -> Response:
-        """Answer one question. An error of ours is a 500: then the failure policy decides."""
+        """Handle one request. An internal error returns 500, so the failure policy applies."""
         try:
             review = json.loads(await request.clone(client_max_size=LARGEST).read())
             today = datetime.now(UTC).date().isoformat()
@@ -105,7 +105,7 @@ class Webhook:
             await asyncio.sleep(LOOK if certified.is_set() else RETRY)
 
     async def _refresh(self) -> bool:
-        """Use the certificate as it is now, and have the API server trust it; whether there is one."""
+        """Load and register the current certificate. Returns True if one is in use."""
         try:
             configuration = await self.kube.get(VALIDATING_WEBHOOKS.at("", self.settings.name))
             certificate = await self._certificate(configuration)
@@ -115,7 +115,7 @@ class Webhook:
                 use(self._tls, certificate)
                 self._used = certificate
         except Fenced:
-            pass  # another operator leads since a moment ago, and does it
+            pass  # the new leader will do it
         except PgherdError as error:
             logger.warning("webhook: %s; will retry", error)
         except Exception:
@@ -151,7 +151,7 @@ class Webhook:
         )
 
     async def _trust(self, configuration: Mapping[str, Any], authorities: str) -> None:
-        """Write down what the API server has to trust, where it reads otherwise."""
+        """Update the CA bundles that differ."""
         encoded = base64.b64encode(authorities.encode()).decode()
         changes = [
             {"op": "add", "path": f"/webhooks/{index}/clientConfig/caBundle", "value": encoded}

@@ -1,1 +1,1 @@
-"""The loops: each takes a key from a queue and brings what it names closer to what is wanted."""
+"""The reconciliation loop, with its scheduling, status reporting and history."""

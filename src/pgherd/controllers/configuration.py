@@ -26,7 +26,7 @@ class ConfigurationSource:
     configuration_object: str = ""
     config_map: str = ""
     overrides: Mapping[str, Any] = field(default_factory=dict, repr=False)
-    """Option path → value that the start of the operator gave; it wins. May hold a credential."""
+    """Startup overrides by option path. They take precedence and may contain credentials."""
 
     @classmethod
     def from_environment(
@@ -69,7 +69,7 @@ async def load_configuration(kube: Kube, source: ConfigurationSource) -> Operato
 
 
 def read_configuration(view: View, overrides: Mapping[str, Any]) -> OperatorConfiguration:
-    """Either form, as the API server serves it, under what the start gave. Raises ManifestError with all faults."""
+    """Parse either form of the configuration and apply the overrides. Raises ManifestError with all errors."""
     return overridden(_read(view), overrides)
 
 

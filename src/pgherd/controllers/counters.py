@@ -1,6 +1,6 @@
-"""What the loop has done, counted for the metrics: plain numbers, no decision reads them.
+"""Counters of the reconciliation loop. They feed the metrics and never affect a decision.
 
-Counters begin at zero with each process. What is kept per cluster is two small tuples, forgotten with the cluster.
+They start at zero in each process. Per-cluster state is two small tuples, removed with the cluster.
 """
 
 from __future__ import annotations
@@ -26,18 +26,21 @@ class PassResult(StrEnum):
     """How a pass ended."""
 
     UNCHANGED = "unchanged"
-    """The cluster is as wanted, or waits."""
+    """The cluster is in the desired state or is waiting."""
     CHANGED = "changed"
     """Something was done, and all of it succeeded."""
     FAILED = "failed"
-    """A step or the look itself failed; it is tried again."""
+    """A step or the observation failed and will be retried."""
     UNEXPECTED = "unexpected"
-    """A failure that nobody foresaw, which is a bug; the log has its traceback."""
+    """A bug. The log has the traceback."""
 
 
 class LastPass(NamedTuple):
-    """Of one cluster after its last pass. ``pending``: steps that were planned and not done. ``blocked``: what is held
-    back. ``succeeded_at``: end of the last pass without a failure, in seconds of the epoch; 0 before the first."""
+    """Summary of a cluster's last pass.
+
+    ``pending`` counts planned steps that did not run, and ``blocked`` counts blocked changes. ``succeeded_at`` is the
+    Unix time of the last successful pass, or 0.
+    """
 
     pending: int
     blocked: int
@@ -45,16 +48,16 @@ class LastPass(NamedTuple):
 
 
 class Found(NamedTuple):
-    """What looks at one cluster found and no cache has; None for what nobody knows."""
+    """Observed values that no cache holds. None means unknown."""
 
     transaction_id_age: int | None = None
     certificate_ends: float | None = None
 
 
 class PassCounters:
-    """``passes`` by result, ``steps`` by (kind of step, ``done`` or ``failed``), ``durations`` by bucket.
+    """Counts ``passes`` by result, ``steps`` by kind and outcome, and ``durations`` by bucket.
 
-    ``looked_at_all``: when all clusters were last due for a look, in seconds of the epoch; the first time at the start.
+    ``looked_at_all`` is the Unix time of the last resync, or of the start.
     """
 
     def __init__(self) -> None:
@@ -73,7 +76,7 @@ class PassCounters:
         self.seconds += seconds
 
     def note(self, plan: Plan, outcome: Outcome) -> PassResult:
-        """What came of a plan, and how its cluster stands now."""
+        """Record the outcome of a plan and classify the pass."""
         failures = [failure for failed in outcome.failed.values() for failure in failed]
         self.steps.update((type(step).__name__, "done") for step in outcome.done)
         self.steps.update((type(failure.step).__name__, "failed") for failure in failures)
@@ -88,7 +91,7 @@ class PassCounters:
         return PassResult.CHANGED if outcome.done else PassResult.UNCHANGED
 
     def look(self, observed: Observed) -> None:
-        """Keep what was found. The catalogues are not read each time: what they said last counts until they are."""
+        """Record observed values. If the catalogs were not read, their last value is kept."""
         catalogs, leader = observed.catalogs, observed.leader
         if isinstance(catalogs, Catalogs):
             age = catalogs.transaction_id_age

@@ -1,5 +1,8 @@
-"""The first thing of a pass: a lock that a dead primary holds. It is read from the caches alone, so that writes are
-possible again some tenths of a second after the kubelet's report (:mod:`pgherd.plan.leadership.dead_leader`)."""
+"""Releases the leader lock of a dead primary, as the first action of a pass.
+
+It reads only the caches, so writes resume within a second of the kubelet's report
+(:mod:`pgherd.plan.leadership.dead_leader`).
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ from pgherd.plan.steps import Step
 async def free_lock(
     caches: Caches, clients: Clients, resource: PostgresqlResource, announce: Callable[[Observed, Step], None]
 ) -> None:
-    """A refused patch is nothing bad: somebody has written the lock since. The pass goes on in any case."""
+    """Release the lock if its holder is dead. A failed patch is harmless: the lock has changed since."""
     kinds: tuple[Resource[Any], ...] = (PODS, CONFIG_MAPS, ENDPOINTS)
     key = resource.key
     children = {kind.kind: {view.metadata.name: view for view in caches.children(kind, key)} for kind in kinds}

@@ -41,9 +41,9 @@ _CREATED = {
 
 
 def event_of(step: Step) -> EventMessage | None:
-    """What people are told when this step begins; None for steps that only keep things in order.
+    """Return the event for the start of a step, or None for routine steps.
 
-    Whatever clients notice is told, in the words of the forecast: what is done, and why.
+    Every step with client impact has an event, worded as in the forecast.
     """
     match inner := step.step if isinstance(step, ForOperation) else step:
         case CreateSecret():
@@ -59,7 +59,7 @@ def event_of(step: Step) -> EventMessage | None:
 
 
 def _reason(step: Step) -> str:
-    """Empty for a step that is not told."""
+    """Return the event reason, or an empty string if the step has no event."""
     match step:
         case Apply(exists=False) if step.manifest["kind"] in _CREATED:
             return _CREATED[step.manifest["kind"]]
@@ -82,5 +82,5 @@ def _reason(step: Step) -> str:
 
 
 def failure_reason(word: str) -> str:
-    """Reason of the warning that goes with a status word."""
+    """Return the warning reason for a ``PostgresClusterStatus``."""
     return {"CreateFailed": "Create", "Creating": "Create", "UpdateFailed": "Update"}.get(word, "Sync")

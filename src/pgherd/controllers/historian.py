@@ -1,8 +1,8 @@
-"""Keeps the record of each cluster in its ConfigMap ``<cluster>-history``.
+"""Records each cluster's history in the ConfigMap ``<cluster>-history``.
 
-Invariant: what a pass is about to do stands there before it begins (:mod:`pgherd.history`). How it ended is written
-with the next change, or when the cluster is at rest, if clients were to notice something; so a quiet change costs one
-request. A record that cannot be written holds nothing up: the database comes first, and the log says so.
+Invariant: steps are recorded before they run (:mod:`pgherd.history`). A change with client impact is closed once the
+cluster settles. Other changes are closed with the next one, so they cost one request. A failure to write the history is
+logged and never blocks a pass.
 """
 
 from __future__ import annotations
@@ -40,14 +40,14 @@ from pgherd.planning.passes import PlannedPass, is_going
 logger = logging.getLogger(__name__)
 
 WISHES = frozenset({Origin.MANIFEST, Origin.CONFIGURATION, Origin.OPERATION})
-"""Causes whose consequences are foretold, so that the record can say whether they came like that."""
+"""Causes for which a forecast is recorded, to compare with the outcome."""
 PATIENCE = 600.0
-"""Seconds until a record is tried again where the operator may not write one."""
+"""Seconds until the next attempt after a write was forbidden."""
 
 
 @dataclass(frozen=True)
 class _AtRest:
-    """What a cluster looked like when its record was complete: nothing is decoded while it stays so."""
+    """A cluster's state when its history was complete. While it is unchanged, the history is not decoded."""
 
     generation: int
     timelines: str
@@ -55,8 +55,11 @@ class _AtRest:
 
 @dataclass
 class Historian:
-    """``_records`` are those that the caches do not have: something is not written yet, or nobody may list them.
-    ``_configured``: the configuration that each cluster was handled with last."""
+    """Writes the histories.
+
+    ``_records`` holds those that the caches lack, because they are unwritten or cannot be listed. ``_configured`` holds
+    the configuration of each cluster's last pass.
+    """
 
     kube: Kube
     caches: Caches
@@ -116,7 +119,7 @@ class Historian:
             await self._write(resource, record, config)
 
     def trouble(self, key: Key) -> PgherdError | None:
-        """Why the record of a cluster is not up to date: then another pass has to write it."""
+        """Return the error that kept the history from being written. Another pass must retry."""
         return self._unwritten.get(key)
 
     def forget(self, key: Key) -> None:
@@ -136,7 +139,7 @@ class Historian:
     async def _undertake(
         self, planned: PlannedPass, config: OperatorConfiguration, record: Ledger, *, first: bool
     ) -> Ledger:
-        """Add the steps of the plan, with what they go back to. ``first``: no pass had this configuration before."""
+        """Add the plan's steps and their causes. ``first`` marks the first pass with this configuration."""
         resource, moment = planned.observed.resource, Moment(datetime.now(UTC), self.leading_since)
         assert resource is not None
         news = News(self._settings_of(config), first)
@@ -155,7 +158,7 @@ class Historian:
         return self._settings[1]
 
     async def _writer(self, resource: PostgresqlResource) -> tuple[str, datetime | None]:
-        """Who changed the manifest, and when: the caches do not keep it."""
+        """Fetch the manifest's last field manager and the time of its change. The caches omit both."""
         try:
             whole = await self.kube.get(POSTGRESQLS.whole().at(*resource.key))
         except PgherdError:
@@ -186,7 +189,7 @@ class Historian:
                 self._records[key] = stored.ledger
 
     async def _put(self, resource: PostgresqlResource, manifest: Mapping[str, Any]) -> ConfigMap:
-        """Patch the record, or create it. One of an earlier cluster of this name goes first."""
+        """Patch or create the ConfigMap. One left by an earlier cluster of this name is deleted first."""
         ref = CONFIG_MAPS.of(manifest)
         cached = self.caches.get(CONFIG_MAPS, ref.namespace, ref.name)
         owner = cached.metadata.owner(POSTGRESQLS.kind) if cached is not None else None
@@ -224,7 +227,7 @@ def _timelines(observed: Observed) -> str:
 
 
 def _foretold(observed: Observed, config: OperatorConfiguration, now: datetime) -> Sequence[str]:
-    """What clients are to notice of the whole change."""
+    """Forecast the steps of the whole change that have client impact."""
     try:
         ahead = forecast(observed, config, now)
     except ManifestError:
@@ -234,7 +237,7 @@ def _foretold(observed: Observed, config: OperatorConfiguration, now: datetime) 
 
 
 def _is_worth_writing(former: Ledger, record: Ledger) -> bool:
-    """New steps and causes are. That quiet steps have ended can wait for the next change."""
+    """True for new steps and causes. The end of steps without client impact can wait for the next change."""
     if record == former:
         return False
     before, after = former.entries[-1:], record.entries[-1:]

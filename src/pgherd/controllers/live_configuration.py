@@ -1,15 +1,11 @@
-"""The operator's settings while it runs: read again whenever their object changes, as a whole or not at all.
+"""Reloads the operator's configuration whenever its object changes.
 
-Invariant: :attr:`LiveConfiguration.current` is always one whole configuration that was valid. A configuration with
-faults changes nothing. Its faults are reported in the log, in an event on the object and, where the object has a
-status, in its condition ``ConfigurationValid``, so that people see whether what they wrote counts.
+Invariant: :attr:`LiveConfiguration.current` is always a complete, valid configuration. An invalid one changes nothing.
+Its errors go to the log, an event and, if the object has a status, the condition ``ConfigurationValid``.
 
-Some options are built into parts that run (caches, workers) and keep their value until the next start
-(:data:`AT_START`); those that differ are reported in the same places. Every other change wakes all clusters with the
-priority of a resync, because only a plan shows whom a change concerns, and an empty plan costs milliseconds
-(benchmarks/plan.py).
-
-An operator that does not lead follows the configuration too, and reports nothing.
+Options in :data:`AT_START` keep their value until a restart, which is reported in the same places. Any other change
+resyncs all clusters: only a plan shows which are affected, and an empty plan takes milliseconds (benchmarks/plan.py). A
+standby operator also reloads, but writes no events or status.
 """
 
 from __future__ import annotations
@@ -45,7 +41,7 @@ RETRY = 10.0
 
 @dataclass(frozen=True)
 class ConfigurationVerdict:
-    """What is said about the object; ``message`` is empty when there is nothing to say."""
+    """The validation result. ``message`` is empty if there are no errors or warnings."""
 
     valid: bool
     reason: Reason
@@ -67,8 +63,7 @@ def keeping(
 
 
 class LiveConfiguration:
-    """``current`` are the settings of this moment, ``since`` when they were taken over; ``verdict`` is about the object
-    as it stands now, None before it was seen."""
+    """The ``current`` configuration, in effect ``since``. ``verdict`` is about the stored object, once seen."""
 
     def __init__(self, source: ConfigurationSource, current: OperatorConfiguration) -> None:
         self.current = current
@@ -87,11 +82,11 @@ class LiveConfiguration:
 
     @property
     def refused(self) -> bool:
-        """The object as it stands now cannot be used; the last good configuration counts."""
+        """True if the stored object is invalid, so the last valid configuration is in effect."""
         return self.verdict is not None and not self.verdict.valid
 
     async def follow(self, kube: Kube, wake: Callable[[], object], timing: Timing = STEADY) -> NoReturn:
-        """Take over each change, for ever; ``wake`` is called after one that may concern clusters."""
+        """Apply changes until cancelled. Calls ``wake`` after each one that may affect clusters."""
         if self._ref is None or self._store is None:
             await asyncio.Event().wait()
             raise AssertionError("nothing sets it")
@@ -101,7 +96,7 @@ class LiveConfiguration:
         await informer.run()
 
     async def tell(self, kube: Kube, recorder: Recorder) -> NoReturn:
-        """Write events and status whenever there is something new to say: for the leader."""
+        """Write events and the status as they change. Only the leader runs this."""
         self._news.set()
         while True:
             await self._news.wait()

@@ -1,8 +1,7 @@
-"""Clusters whose resource went only because the definition of all of them did.
+"""Protects clusters from the deletion of their CRD.
 
-Who deletes a CustomResourceDefinition (by hand, or with a tool that removes what has left a release) deletes
-every resource of its kind. Nobody said a word about the databases then, so they go on: the definition and the manifests
-can be applied again.
+Deleting a CustomResourceDefinition, by hand or by pruning a release, deletes all its resources. That is not a request
+to delete the databases, so they keep running until the CRD and the manifests are applied again.
 """
 
 from __future__ import annotations
@@ -22,10 +21,10 @@ HELD = Blocked(
 
 
 async def went_with_definition(kube: Kube, resource: PostgresqlResource) -> bool:
-    """Whether a resource that is gone, or going, was deleted with its definition and not for itself.
+    """True if the resource was deleted only because its CRD was.
 
-    A definition that is younger than the resource took the place of the deleted one. An operator that may not read
-    definitions takes each deletion for meant.
+    A CRD that is newer than the resource has replaced a deleted one. Without permission to read CRDs, every deletion
+    counts as intended.
     """
     try:
         definition = await kube.find(CUSTOM_RESOURCE_DEFINITIONS.at("", POSTGRESQLS.name))

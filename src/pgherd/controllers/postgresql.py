@@ -1,7 +1,7 @@
-"""The loop: one cluster, one look, one plan, one run.
+"""The reconciliation loop: observe one cluster, plan, act.
 
-Invariant: a pass sees state, never an event; it never sleeps; it does at most one thing that a client can notice; and
-whatever goes wrong with one cluster becomes that cluster's condition, event and backoff, and nobody else's.
+Invariants: a pass works from state, never from an event. It never sleeps. It runs at most one step with client impact.
+A failure affects only that cluster's conditions, events and backoff.
 """
 
 from __future__ import annotations
@@ -49,12 +49,12 @@ GATHER = 1.0
 another; a pass in between would hand the leadership to a member that is flagged next."""
 HEARD_BY_PATRONI = (PODS, CONFIG_MAPS, ENDPOINTS)
 CLUSTER: ContextVar[Key | None] = ContextVar("cluster", default=None)
-"""The cluster that the running task works on: whose log lines these are."""
+"""The cluster that the current task reconciles, used to attribute log lines."""
 
 
 @dataclass(frozen=True)
 class Controller:
-    """``configuration`` gives the settings of this moment; ``mine`` says whether a resource is this operator's."""
+    """Reconciles clusters. ``configuration`` returns the current settings; ``is_managed`` selects the resources."""
 
     observer: Observer
     clients: Clients
@@ -66,7 +66,7 @@ class Controller:
     mine: Callable[[PostgresqlResource], bool]
     rollout: Rollout
     gone: dict[Key, PostgresqlResource] = field(default_factory=dict)
-    """Resources whose deletion was seen: what is left of them is torn down (a deletion nobody saw deletes nothing)."""
+    """Resources whose deletion was observed. Only these are torn down; an unobserved deletion removes nothing."""
     look_twice: set[Key] = field(default_factory=set)
     """Clusters whose pods or Patroni's objects changed since the last pass. Patroni learns of such a change by a watch
     of its own, so its answer may be older than the event that woke us. Such a cluster gets a second pass."""
@@ -75,7 +75,7 @@ class Controller:
     trials: ParameterTrials = field(default_factory=ParameterTrials)
 
     def on_change(self, change: Change) -> None:
-        """Wake the clusters that a change belongs to: a person's change before what was found at the start."""
+        """Queue the affected clusters. Live changes take priority over the initial list."""
         if change.resource is POSTGRESQLS:
             for key in change.clusters:
                 if isinstance(change.old, PostgresqlResource) and change.new is None:
@@ -93,13 +93,13 @@ class Controller:
                 self.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
 
     def look_at_all(self) -> None:
-        """Have every cluster looked at, after what changed by itself."""
+        """Queue every cluster at resync priority."""
         self.counters.looked_at_all = time.time()
         for key in self.observer.caches.clusters():
             self.queue.add(key, Priority.RESYNC)
 
     async def reconcile(self, key: Key) -> None:
-        """Bring one cluster closer to what is wanted, and say when to come back."""
+        """Run one pass and schedule the next."""
         started = time.monotonic()
         CLUSTER.set(key)
         try:
@@ -122,7 +122,7 @@ class Controller:
             self.counters.passed(result, time.monotonic() - started)
 
     async def _pass(self, key: Key) -> PassResult | None:
-        """None when there was nothing to look at."""
+        """Observe, plan and act. Returns None if the pass was skipped."""
         heard = key in self.look_twice
         self.look_twice.discard(key)
         resource = self.observer.caches.get(POSTGRESQLS, *key)
@@ -133,7 +133,7 @@ class Controller:
             self.unfinished.forget(key)
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
-            return None  # it is there again; its event is on the way
+            return None  # it was recreated; the event is still to come
         if resource is not None:
             await free_lock(self.observer.caches, self.clients, resource, self._tell)
             if self._has_new_operation(key):
@@ -168,7 +168,7 @@ class Controller:
         return result
 
     async def _deleted(self, key: Key) -> PostgresqlResource | None:
-        """The last known form of a resource that somebody deleted, if the cluster is to go with it."""
+        """Return the last known state of a deleted resource, if its cluster must be torn down."""
         resource = self.gone.get(key)
         if resource is None or not self.mine(resource) or not await went_with_definition(self.clients.kube, resource):
             return resource
@@ -195,15 +195,18 @@ class Controller:
         return await plan_pass(observed, config, self.databases, now, trial)
 
     def _has_new_operation(self, key: Key) -> bool:
-        """Whether somebody asks for something that the operator has not looked at yet."""
+        """True if the cluster has an operation that has not been processed yet."""
         caches = self.observer.caches
         kinds = caches.child_resources
         operations = caches.children(POSTGRES_OPERATIONS, key) if POSTGRES_OPERATIONS in kinds else ()
         return any(not operation.status.phase for operation in operations)
 
     async def _newest(self, resource: PostgresqlResource) -> PostgresqlResource:
-        """The resource as it stands. The watch of operations may be ahead of that of the clusters, and who changes a
-        manifest and then asks for an operation means the new manifest."""
+        """Fetch the current resource.
+
+        The watch on operations may be ahead of the one on clusters, and an operation requested after a manifest change
+        must see that change.
+        """
         ref = POSTGRESQLS.at(*resource.key)
         newest = await self.clients.kube.find(ref)
         if newest is None:
@@ -217,9 +220,9 @@ class Controller:
             self.reporter.tell(observed, message)
 
     def _settle(self, planned: PlannedPass, *, gone: bool) -> None:
-        """Remember that nothing is left of a deleted cluster, or that its roles and databases are as wanted.
+        """Record that a teardown is complete, or that roles and databases are in the desired state.
 
-        ``gone``: this pass was about what is left. A deletion that came meanwhile is not done with, whatever it found.
+        ``gone`` marks a teardown pass. A deletion that arrived during any other pass still needs one.
         """
         key = planned.observed.key
         if planned.unsettled or is_going(planned.observed):
@@ -237,7 +240,7 @@ class Controller:
 
 
 def _asks_for_a_new_pod(change: Change) -> bool:
-    """Whether the change is the rolling update flag on a pod."""
+    """True if the change sets the rolling update flag on a pod."""
     if change.resource is not PODS or change.old is None or change.new is None:
         return False
     before, after = (view.metadata.annotations.get(ROLLING_UPDATE_FLAG) for view in (change.old, change.new))

@@ -1,15 +1,13 @@
-"""The CustomResourceDefinitions: made or brought up to date at the start (spec lifecycle 1.4), and waited for.
+"""Creates or updates the CRDs at startup and waits until they are served (spec lifecycle 1.4).
 
-An operator that has rights in some namespaces only may do neither: that is said, and no obstacle, because what is
-missing then shows at the first list.
+A namespaced operator may lack the permission. That is only logged, because a missing CRD shows at the first list.
 
-A definition of a newer release is left alone: an older one, of a pod that starts during an update or after a rollback,
-would take fields away that stored objects have. The release is written on the definition (:data:`RELEASE`).
+A CRD from a newer release (:data:`RELEASE`) is left alone. Otherwise an older pod, during an update or after a
+rollback, would remove fields that stored objects use.
 
-Another program may overwrite a definition later, for example with that of the reference. The API server then drops all
-fields that only pgherd has, and the conditions of each cluster. So the content is compared, not only our annotation,
-and the leader compares it again every :data:`FOLLOWED` seconds. If the other program insists, restorations get rarer,
-because each one is followed by a pass of every cluster.
+Another program may overwrite a CRD, for example with the Zalando version. The API server then drops pgherd's fields and
+all conditions. So the leader compares the content every :data:`FOLLOWED` seconds and restores it. If this keeps
+happening it backs off, because each restore triggers a resync.
 """
 
 from __future__ import annotations
@@ -137,7 +135,7 @@ async def follow(
 
 
 def next_pause(pause: float, *, restored: bool) -> float:
-    """Seconds until the definitions are compared again; twice as many after each look that restored one."""
+    """Return the seconds until the next comparison. The interval doubles after each restore."""
     return min(2 * pause, RAREST) if restored else FOLLOWED
 
 
@@ -154,7 +152,7 @@ async def _report(kube: Kube, definition: Mapping[str, Any], reported: set[str])
 
 
 def _numbers(version: str) -> tuple[int, ...]:
-    """``1.2.3`` for comparison; what is no version is older than all."""
+    """Parse ``1.2.3`` for comparison. An invalid version sorts first."""
     match = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
     return tuple(int(part) for part in match.groups()) if match else ()
 

@@ -1,7 +1,7 @@
-"""Writes the status of a cluster when it changed, with the events that belong to the change.
+"""Writes a cluster's status when it changes, with the related events.
 
-A failure that passes by itself (a conflict with a newer version, a server that is busy) is reported only after
-:data:`PATIENCE` failures in a row: a status that flickers is worse than one that is a few seconds late.
+A transient failure, such as a conflict or a busy server, is reported only after :data:`PATIENCE` in a row. A flapping
+status is worse than one that is a few seconds late.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ logger = logging.getLogger(__name__)
 
 PATIENCE = 3
 _ALARMS = ("DiskSpace", "Archiving", "BackedUp", "BackupProved")
-"""Conditions that are told by an event, too, when they are not as they should be."""
+"""Conditions that also raise a warning event when they are False."""
 
 
 def is_passing(error: PgherdError) -> bool:
-    """Whether the next try may well succeed although nothing is changed."""
+    """True if the error is transient, so a retry may succeed."""
     if isinstance(error, Conflict):
         return error.reason != "ForeignObject"
     return isinstance(error, Overloaded | Unreachable)

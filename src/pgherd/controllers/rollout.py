@@ -1,7 +1,7 @@
-"""Gives clusters their turn to take over what no manifest asked for (:mod:`pgherd.facts.rollout_slots`).
+"""Assigns rollout slots for changes that do not come from a manifest (:mod:`pgherd.facts.rollout_slots`).
 
-Invariant: the annotation is written before the first step of a turn. What is kept here bridges the moment until that
-is answered, and remembers who waits, so that the next one is woken; a new leader looks at all clusters anyway.
+Invariant: the slot's annotation is written before the first step. The state in memory only covers that write and the
+list of waiting clusters. A new leader reconciles all clusters anyway.
 """
 
 from __future__ import annotations
@@ -29,16 +29,16 @@ from pgherd.planning.passes import PlannedPass, is_going
 
 @dataclass
 class Rollout:
-    """``mine`` says whether a resource is this operator's."""
+    """The rollout slots of the clusters that ``is_managed`` selects."""
 
     kube: Kube
     caches: Caches
     queue: Queue[Key]
     mine: Callable[[PostgresqlResource], bool]
     _marked: set[Key] = field(default_factory=set)
-    """Clusters that bear the annotation, so that a pass need not look at all."""
+    """Clusters with the annotation, so that a pass need not scan all clusters."""
     _begun: set[Key] = field(default_factory=set)
-    """Turns whose annotation is being written."""
+    """Slots whose annotation is being written."""
     _waiting: dict[Key, None] = field(default_factory=dict)
     _stuck: tuple[Key, ...] = ()
 
@@ -47,7 +47,7 @@ class Rollout:
         return "" if _goes_at_once(resource) else self._turns().before(resource.key, config.max_updating_clusters)
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
-        """Take the turn that a plan needs. False when others have taken the last one since the look."""
+        """Take a slot if the plan needs one. Returns False if the last one was taken since the observation."""
         observed, resource, limit = planned.observed, planned.observed.resource, config.max_updating_clusters
         if resource is None or is_going(observed):
             self._waiting.pop(observed.key, None)
@@ -70,7 +70,7 @@ class Rollout:
         return True
 
     async def end(self, planned: PlannedPass) -> None:
-        """Give the turn back once all members are well and nothing is left to do."""
+        """Release the slot once all members are healthy and no steps remain."""
         observed, plan = planned.observed, planned.plan
         if observed.resource is None or ROLLOUT_SLOT not in observed.resource.metadata.annotations:
             return
@@ -81,7 +81,7 @@ class Rollout:
             self._wake(len(self._waiting))
 
     def on_change(self, change: Change) -> None:
-        """Wake the next ones when a turn has ended: given back, taken away by a person, or gone with its cluster."""
+        """Wake waiting clusters when a slot is released, removed by hand, or deleted with its cluster."""
         old, new = change.old, change.new
         if change.resource is not POSTGRESQLS:
             return
@@ -107,6 +107,6 @@ class Rollout:
 
 
 def _goes_at_once(resource: PostgresqlResource) -> bool:
-    """Its own manifest asks for it, or a person has said "now"."""
+    """True if no slot is needed: the manifest changed, or the user ran ``pgherd now``."""
     until = read_opening(resource.metadata.annotations.get(OPEN_UNTIL, ""))
     return resource.is_changing or (until is not None and datetime.now(UTC) < until)

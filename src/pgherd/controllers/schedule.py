@@ -1,9 +1,8 @@
-"""When a cluster is looked at again.
+"""Schedules a cluster's next pass.
 
-Invariant: what fails for good (a refused annotation, a status that may not be written) does not slow down what goes on
-beside it. Its own next try comes later and later; what the plan waits for, or what was not well, is looked at as soon
-as without the failure, because Patroni and PostgreSQL do not tell that they are ready. A server that asks for patience
-gets it in any case.
+Invariant: a permanent failure, such as a forbidden status update, does not slow down other work. The failure backs off,
+but waits and unhealthy members are polled as usual, because Patroni and PostgreSQL send no events. ``Retry-After`` is
+always respected.
 """
 
 from __future__ import annotations
@@ -24,23 +23,21 @@ from pgherd.planning.passes import PlannedPass
 logger = logging.getLogger(__name__)
 
 SOON = 1.0
-"""Seconds after which a pass that changed something is checked by the next one, whatever events arrive; and after
-which Patroni has heard, too, what an event told us."""
+"""Seconds until the pass that verifies a change. By then Patroni has also seen the event that woke us."""
 LISTED = 60.0
-"""Seconds until privileges that the manifest lists are compared again: nobody tells when somebody takes one away."""
+"""Seconds between checks of ``spec.grants``, because a manual REVOKE causes no event."""
 LOOK_AGAIN = 15.0
-"""Seconds until the next look at a cluster that is not well: Patroni's and PostgreSQL's answers cause no events."""
+"""Seconds between passes over an unhealthy cluster."""
 
 OPERATION = 5.0
-"""Seconds until the next look while an operation cannot begin: a member that has caught up causes no event."""
+"""Seconds between passes while an operation is pending, because a member catching up causes no event."""
 
 
 @dataclass(frozen=True)
 class PassEnd:
-    """What decides when to look again, beside the plan.
+    """The results of a pass that affect scheduling.
 
-    ``errors``: what failed. ``changed``: something was done. ``heard``: an event had told of a change of which Patroni
-    learns by itself, maybe later than we did.
+    ``changed`` is True if a step ran. ``heard`` is True after an event that Patroni may not have seen yet.
     """
 
     errors: Sequence[PgherdError] = ()
@@ -49,7 +46,7 @@ class PassEnd:
 
 
 def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
-    """Say when the cluster is looked at again."""
+    """Queue the cluster's next pass."""
     key = planned.observed.key
     pause = planned.plan.wait
     if pause is None and _operation_waits(planned):
@@ -58,7 +55,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = LOOK_AGAIN
     if pause is None and planned.context is not None and planned.context.postgresql.spec.grants:
         pause = LISTED
-    # What was done in a pass with a failure may be done and refused in each pass: that alone is no reason to hurry.
+    # A failing pass may repeat the same steps every time, so they do not justify an early retry.
     if end.heard or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)
     patience = max((getattr(error, "retry_after", None) or 0.0 for error in end.errors), default=0.0)
@@ -75,7 +72,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
 
 
 def _time_left(planned: PlannedPass) -> float | None:
-    """Seconds until a look into the past goes; None for every other cluster, and when its time is over."""
+    """Return the seconds until a temporary clone expires, or None if no expiry lies ahead."""
     resource = planned.observed.resource
     until = expiry_of(resource.metadata.annotations) if resource is not None else None
     left = (until - datetime.now(UTC)).total_seconds() if until is not None else 0.0
@@ -83,7 +80,7 @@ def _time_left(planned: PlannedPass) -> float | None:
 
 
 def _operation_waits(planned: PlannedPass) -> bool:
-    """For members. Approval comes with an event, and an upgrade waits for another release."""
+    """True if an operation waits for members. Approvals and upgrades need no polling."""
     return any(
         operation.status.phase == Phase.PENDING
         and operation.spec.approved is not False

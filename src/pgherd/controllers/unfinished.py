@@ -1,10 +1,9 @@
-"""Which clusters a change is not done with yet, told between two passes.
+"""Tracks which clusters have a change in progress between passes.
 
-A pass is short, and a change takes many: pods start, replicas copy, a switchover comes first. In between the queue may
-be empty. So each pass leaves a note here when its cluster still waits for something. Nothing decides by these notes;
-programs ask by them whether a change is done (:mod:`pgherd.zalando.http_api.workers`).
+A change takes many short passes, and the queue may be empty in between. Each pass records here whether its cluster is
+still waiting. The notes affect no decision; they only serve :mod:`pgherd.zalando.http_api.workers`.
 
-A failure that does not pass by itself ends the work: the status says what is wrong. The reference is idle then, too.
+A permanent failure ends the work, as in the Zalando operator. The status gives the reason.
 """
 
 from __future__ import annotations
@@ -23,10 +22,10 @@ from pgherd.planning.passes import PlannedPass
 
 
 class Note(NamedTuple):
-    """Times are seconds of the epoch: ``since`` the work began, ``moved`` when something was last done or asked for.
+    """Progress of one cluster, in Unix times.
 
-    ``until`` then the effect of what was done cannot be seen yet, whatever a pass finds: Patroni's members take over a
-    configuration, and find out that it needs a restart, one after another. ``open``: the last pass was not content.
+    The work began at ``since`` and last advanced at ``moved``. Its effect is not visible before ``until``, because
+    members load a new configuration one by one. ``open`` is True if the last pass left work.
     """
 
     generation: int
@@ -37,14 +36,14 @@ class Note(NamedTuple):
 
 
 def is_unfinished(planned: PlannedPass, end: PassEnd) -> bool:
-    """Whether another look is needed before the cluster counts as done."""
+    """True if the cluster needs another pass before it counts as done."""
     if end.errors:
         return may_pass(end.errors)
     return end.changed or end.heard or any(planned.plan.steps) or planned.unsettled
 
 
 def may_pass(errors: Iterable[PgherdError]) -> bool:
-    """Whether all of them may be gone at the next try, without anybody's help."""
+    """True if all errors are transient."""
     return all(is_passing(error) for error in errors)
 
 
@@ -71,7 +70,7 @@ class Unfinished:
             self.rest(key)
 
     def note(self, key: Key, generation: int, *, moved: bool, unseen: float = 0.0) -> None:
-        """The cluster is not done with. ``moved``: this pass did something, which shows after ``unseen`` seconds."""
+        """Mark the cluster unfinished. ``moved``: this pass ran a step, whose effect shows after ``unseen`` seconds."""
         now = time.time()
         former = self.notes.get(key) or Note(generation, now, now)
         if former.until < now and not former.open:

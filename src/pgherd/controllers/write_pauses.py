@@ -1,7 +1,6 @@
-"""Measures how long writes stop while a step runs that stops them, and gives that to the history.
+"""Measures write pauses during disruptive steps, for the history and the metrics.
 
-The figure is what clients had, never what was foretold: a step that this process did not watch from its beginning stays
-without one. The metrics have the sums.
+Only measured values are recorded, never forecasts. A step that this process did not watch from the start has none.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address
 
 AT_ONCE = 8
-"""Clusters that are measured at the same time. When a whole fleet rolls, the others stay without a figure."""
+"""Maximum concurrent measurements. Further clusters in a fleet rollout are not measured."""
 
 
 @dataclass(frozen=True)
@@ -32,14 +31,14 @@ class _Measurement:
 
 @dataclass(frozen=True)
 class WritePauses:
-    """At most one measurement for each cluster. ``seconds``: sums by what the steps went back to."""
+    """Runs at most one measurement per cluster. ``seconds`` holds the totals by cause."""
 
     caches: Caches
     seconds: dict[Key, dict[Origin, float]] = field(default_factory=dict)
     _running: dict[Key, _Measurement] = field(default_factory=dict, repr=False)
 
     def follow(self, planned: PlannedPass, record: Ledger) -> Ledger:
-        """Begin with a step that is about to stop writes, and write down the pause of one that has ended."""
+        """Record the pause of a finished step, and start measuring one that is about to pause writes."""
         key = planned.observed.key
         if (measurement := self._running.get(key)) is not None and not _goes_on(record, measurement):
             del self._running[key]

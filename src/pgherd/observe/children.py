@@ -1,8 +1,8 @@
-"""The objects of one cluster, by kind: out of the caches, and from the server where no cache can follow a kind.
+"""Reads a cluster's objects from the caches, or from the API server for kinds that are not cached.
 
-Which rights an operator has is up to whoever installed it. With the role of the reference, for one, it may read the
-Services and not list them (spec deployment 2.4). So a kind that is not followed is listed for this one cluster, or read
-by the names that its objects can have; what is refused as well is a named gap, never an empty answer.
+Permissions vary by installation. The Zalando role, for example, can get Services but not list them (spec deployment
+2.4). An uncached kind is listed for this cluster or fetched by its possible names. If that is also forbidden, the kind
+is reported as unread, never as empty.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pgherd.kube.resources import NETWORK_POLICIES, OPTIONAL_CHILDREN, POSTGRES_
 
 @dataclass(frozen=True)
 class Children:
-    """``by_kind``: kind → name → view; a kind that is not installed is missing. ``unread``: kind → why nobody knows."""
+    """``by_kind`` maps each installed kind to its objects by name. ``unread`` maps a kind to its read error."""
 
     by_kind: dict[str, dict[str, View]] = field(default_factory=dict)
     unread: dict[str, str] = field(default_factory=dict)
@@ -35,7 +35,7 @@ def on_request(config: OperatorConfiguration) -> tuple[Resource[Any], ...]:
 
 
 async def read_children(caches: Caches, kube: Kube, cluster: Key, names: Mapping[str, Iterable[str]]) -> Children:
-    """``names``: those that children of a kind can have. Raises what the server answers but refusals."""
+    """Read all children. ``names`` lists their possible names by kind. Errors other than refusals propagate."""
     children, refusals = Children(), caches.refusals(cluster.namespace)
     for resource in caches.child_resources:
         kind = resource.kind
@@ -71,8 +71,10 @@ async def read_children(caches: Caches, kube: Kube, cluster: Key, names: Mapping
 
 
 async def _operations(caches: Caches, kube: Kube, cluster: Key) -> list[View]:
-    """A server that refused them may have allowed them since: then one that goes on has to be seen, or members would be
-    restarted in the middle of it. Raises Forbidden, NotFound."""
+    """List operations directly, in case the permission was granted since.
+
+    Missing a running operation could restart members in the middle of it. Raises Forbidden or NotFound.
+    """
     operations = await kube.list(POSTGRES_OPERATIONS, Selection(cluster.namespace))
     belongs = caches.store(POSTGRES_OPERATIONS).cluster_of
     return [operation for operation in operations if belongs(operation) == cluster]
@@ -81,7 +83,7 @@ async def _operations(caches: Caches, kube: Kube, cluster: Key) -> list[View]:
 async def _by_name(
     caches: Caches, kube: Kube, resource: Resource[Any], cluster: Key, names: Iterable[str]
 ) -> list[View]:
-    """An object of such a name that is another's is none of the cluster."""
+    """Fetch objects by name, ignoring those that belong to another cluster."""
     refs = [resource.at(cluster.namespace, name) for name in dict.fromkeys(names)]
     views = await asyncio.gather(*(kube.find(ref) for ref in refs))
     belongs = caches.store(resource).cluster_of

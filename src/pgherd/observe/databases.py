@@ -1,17 +1,13 @@
-"""Reading the catalogues, and knowing when that is needless.
+"""Reads the catalogs when they may differ from the desired state.
 
-A login per cluster and pass would be most of the work of a resync. So the operator remembers when it found all roles
-and databases as the manifest wants them. It reads them again when the manifest wants others, when another member leads,
-and after :data:`BELIEVED` seconds, unless the server has written no WAL since: then nothing can have changed. Where the
-manifest lists privileges they are believed for a minute only, because people rely on them (:data:`LISTED`). The memory
-saves work and decides nothing: after a restart all clusters are read.
+A login in every pass would dominate a resync, so the operator remembers when everything matched. It reads again when
+the desired state or the leader changes, and after :data:`BELIEVED` seconds if the server has written WAL since. With
+``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a restart reads all clusters.
 
-Only a server that takes writes is read. A look may fall into a promotion: then nothing is known, and nothing that is
-wanted counts as done.
+Only a writable server is read. During a promotion the catalogs are unknown, and nothing counts as done.
 
-Each database needs a login of its own, so the operator enters a database only when it has to hold something: the lookup
-function of a pooler, publications of change data capture, or the schemas of a prepared database. One that refuses the
-login is Unknown, and the others are read all the same.
+Each database needs its own login, so only those with managed contents are read: a pooler's lookup function,
+publications or prepared schemas. One that refuses the login is Unknown and does not affect the others.
 """
 
 from __future__ import annotations
@@ -44,12 +40,12 @@ from pgherd.postgres.contents import read_contents
 
 BELIEVED = 1800.0
 LISTED = 50.0
-"""Seconds; a little less than the pause between two looks at such a cluster (:mod:`pgherd.controllers.schedule`)."""
+"""Seconds. Slightly less than the interval between passes (:mod:`pgherd.controllers.schedule`)."""
 
 
 @dataclass(frozen=True)
 class _Expected:
-    """What the catalogues were compared with."""
+    """The state that the catalogs were compared with."""
 
     roles: DesiredRoles
     databases: DesiredDatabases
@@ -59,7 +55,7 @@ class _Expected:
     logins: frozenset[str]
     leader: str
     timeline: int | Unknown | None
-    """Another one may have other data: after a restore in place the same member leads."""
+    """Detects a restore in place, which changes the data but not the leader."""
 
 
 @dataclass(frozen=True)
@@ -80,9 +76,9 @@ class Databases:
         self._passwords = PasswordChecks()
 
     async def look(self, observed: Observed, context: Context, addresses: Sequence[Address]) -> Catalogs | Unknown:
-        """The catalogues; ``NOT_ASKED`` when they are known to be as wanted, or nobody may ask.
+        """Read the catalogs. Returns ``NOT_ASKED`` if they are known to match or must not be read.
 
-        ``addresses`` of the superuser are tried one after another, as long as the login is refused.
+        The superuser's ``addresses`` are tried in order until a login is accepted.
         """
         leader = observed.leader
         if not self._access or not replica_count(context) or context.is_standby or _follows(leader):
@@ -115,7 +111,7 @@ class Databases:
         self._settled[observed.key] = _Settled(_expected(observed, context), now, _position(observed.leader))
 
     def read_again(self, key: Key) -> None:
-        """Something is not as wanted, or not known: read next time."""
+        """Force a read in the next pass."""
         self._settled.pop(key, None)
 
     def forget(self, key: Key) -> None:
@@ -138,7 +134,7 @@ def _position(leader: Instance | None) -> int | None:
 
 
 def _follows(leader: Instance | None) -> bool:
-    """It leads a standby cluster: its roles and databases are those of its source."""
+    """True for a standby leader, whose roles and databases come from its source."""
     return leader is not None and leader.member is not None and leader.member.role is MemberRole.STANDBY_LEADER
 
 

@@ -1,4 +1,4 @@
-"""Where the Secrets of a cluster's roles were before a name template or a namespace changed: found without a call."""
+"""Finds role Secrets in the caches after their name template or namespace has changed."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def _login(statefulset: StatefulSet, suffix: str) -> tuple[str, str]:
 
 
 def _splits(role: str, name: str) -> Iterable[tuple[str, str]]:
-    """Every way to read the name as something, the role, and something."""
+    """Yield the prefix and suffix around each occurrence of ``role`` in ``name``."""
     return (
         (name[:start], name[start + len(role) :]) for start in range(len(name)) if role and name.startswith(role, start)
     )

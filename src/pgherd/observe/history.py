@@ -1,4 +1,4 @@
-"""The record of a cluster as it is stored (:mod:`pgherd.history` says how it comes about)."""
+"""Reads a cluster's stored history (see :mod:`pgherd.history`)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,9 @@ from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 
 
 async def read_history(kube: Reader, cluster: Key) -> tuple[Entry, ...]:
-    """All entries, oldest first; none where nothing was written yet.
+    """Return all entries, oldest first.
 
-    The end of a change that nobody noticed is written with the next one only. Until then the status of the cluster
-    says that it is over, and since when.
+    A change without client impact stays open in the ConfigMap until the next one. Its end is taken from the status.
     """
     stored = await kube.find(CONFIG_MAPS.whole().at(cluster.namespace, history_of(cluster.name)))
     if stored is None:

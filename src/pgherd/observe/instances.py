@@ -20,9 +20,9 @@ def instances(
     role_label: str,
     lost: Mapping[str, str] = MappingProxyType({}),
 ) -> tuple[Instance, ...]:
-    """All database pods by ordinal, each with its member where Patroni could be asked and knows it.
+    """Return all database pods by ordinal, each with its Patroni member if known.
 
-    ``lost``: node → what is said about it, of those that are not heard any more.
+    ``lost`` maps each unreachable node to a description of its state.
     """
     pods_by_ordinal = []
     for pod in pods:
@@ -33,7 +33,7 @@ def instances(
 
 
 def seen_on(lost: Mapping[str, str], instance: Instance) -> Instance:
-    """The instance, and what its node's silence says of it."""
+    """Mark the instance as lost if its node is unreachable."""
     reason = lost.get(instance.node)
     if reason is None:
         return instance

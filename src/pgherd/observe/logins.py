@@ -1,4 +1,4 @@
-"""Who asks for a login, and whether Kubernetes allows it: the API server's word on both."""
+"""Reads pending login requests. The API server both identifies and authorises the requester."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 
 
 async def pending_logins(kube: Kube, caches: Caches, cluster: Key) -> tuple[PendingLogin, ...]:
-    """Those of this cluster that wait for an answer. One that cannot be judged now waits for the next pass."""
+    """Return the cluster's unanswered requests. If an access review fails, its request waits for the next pass."""
     pending = []
     for request in caches.login_requests():
         wish = request.wish

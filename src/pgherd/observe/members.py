@@ -20,13 +20,13 @@ from pgherd.patroni.client import PatroniClient
 TIMEOUT = 5.0
 """Seconds for one member to answer."""
 STATUS_TIMEOUT = 2.0
-"""The same where the answer is only about the member itself: a pass does not wait for one that stands still."""
+"""Timeout for a member's own status. It is short, so that a hung member does not delay the pass."""
 
 
 async def member_statuses(http: aiohttp.ClientSession, pods: Iterable[Pod]) -> dict[str, MemberStatus]:
-    """What each member says about itself, by the name of its pod; all are asked at once.
+    """Fetch all members' statuses concurrently, keyed by pod name.
 
-    A member that does not answer, or is another pod's by now, is left out.
+    A member is omitted if it does not respond or its address has been reused.
     """
     running = [pod for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
 
@@ -44,7 +44,7 @@ async def member_statuses(http: aiohttp.ClientSession, pods: Iterable[Pod]) -> d
 async def ask_members(
     http: aiohttp.ClientSession, pods: Iterable[Pod], role_label: str, scope: str
 ) -> PatroniCluster | Unknown:
-    """What the first member of ``scope``, the cluster's name, that answers says, or why none did."""
+    """Return the view of the first responding member of the cluster ``scope``, or the reasons why none responded."""
     reachable = [pod for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
     if not reachable:
         return Unknown("no pod runs")
@@ -56,7 +56,7 @@ async def ask_members(
             view = await PatroniClient(http, pod.status.pod_ip, timeout=TIMEOUT).view()
             if view.scope in ("", scope):
                 return view
-            # The address is another pod's by now; Patroni before 3.3 does not say whose.
+            # The address has been reused. Patroni before 3.3 reports no scope.
             reasons.append(f"Patroni at {pod.status.pod_ip} belongs to cluster {view.scope}")
         except (PatroniError, Unreachable) as error:
             reasons.append(str(error))

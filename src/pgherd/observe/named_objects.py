@@ -1,12 +1,11 @@
-"""Reading the objects that the operator's configuration and the manifests name, by name and not too often.
+"""Reads and caches the objects that the configuration and the manifests refer to by name.
 
-Most of them carry no label of ours, so no cache follows them; those that do are taken from the caches. Another object
-that was found is believed for :data:`BELIEVED` seconds; one that was missing is asked for again each time. So a resync
-of many clusters asks once for what they share. After a pass in which a cluster was not healthy, what its pods need is
-asked for again (:meth:`NamedObjectsReader.doubt`): its certificate may have been replaced.
+Most lack our labels, so the informers do not have them. An existing object is cached for :data:`BELIEVED` seconds, so a
+resync reads shared objects once. A missing one is fetched every time. An unhealthy cluster's objects are invalidated
+(:meth:`NamedObjectsReader.doubt`), because its certificate may have been replaced.
 
-The leader asks again every :data:`FOLLOWED` seconds for what the configuration names, also for what was missing
-(:meth:`NamedObjectsReader.follow`). A difference wakes the clusters.
+The leader polls the configuration's objects every :data:`FOLLOWED` seconds and resyncs on a change
+(:meth:`NamedObjectsReader.follow`).
 """
 
 from __future__ import annotations
@@ -36,9 +35,9 @@ from pgherd.observe.server_identity import expiry, identity
 BELIEVED = 300.0
 FOLLOWED = 30.0
 AT_MOST = 10.0
-"""Requests per second for what is followed; with more objects, the time between two rounds grows."""
+"""Maximum polling rate in requests per second. With more objects, the interval grows."""
 FORGOTTEN = 2 * 3600.0
-"""Seconds after which an object that nobody asked for is not followed any more; a resync asks for what is named."""
+"""Seconds after which an unused object is no longer polled."""
 
 CERTIFICATE, NEEDED = "certificate", "needed"
 """Parts of objects that a manifest names."""
@@ -65,13 +64,16 @@ class _CachedPart:
 
 
 def _keys_of(found: Any) -> frozenset[str]:
-    """Of a Secret or a ConfigMap; none of a priority class."""
+    """Return the keys of a Secret or ConfigMap. A PriorityClass has none."""
     return frozenset((*getattr(found, "data", ()), *getattr(found, "binary_data", ())))
 
 
 class NamedObjectsReader:
-    """``namespace`` is the operator's own: names without a namespace are looked for there. ``in_pod``: it runs there,
-    which a person who looks ahead takes for granted. ``caches`` have the Secrets of clusters."""
+    """Reads named objects.
+
+    Unqualified names resolve in the operator's ``namespace``. ``in_pod`` is True if the operator runs there, which
+    previews assume. ``caches`` provide the clusters' Secrets.
+    """
 
     def __init__(self, kube: Kube, namespace: str, *, in_pod: bool = True, caches: Caches | None = None) -> None:
         self._in_pod = in_pod
@@ -81,7 +83,7 @@ class NamedObjectsReader:
         self._seen: dict[tuple[Ref[Any], str], _CachedPart] = {}
 
     async def read(self, namespace: str, config: OperatorConfiguration, *, backup: bool) -> NamedObjects:
-        """What is named for a cluster in ``namespace``; ``backup`` says whether it has a backup job."""
+        """Read the configured objects for a cluster in ``namespace``. ``backup`` is True if it has a backup job."""
         job = config.logical_backup.logical_backup_cronjob_environment_secret if backup else ""
         roles = infrastructure_roles(config, await self._role_sources(config))
         return NamedObjects(
@@ -124,7 +126,7 @@ class NamedObjectsReader:
         return resource.at(namespace if resource.namespaced else "", reference.name)
 
     async def certificate(self, cluster: Key, tls: Tls | None) -> ServerIdentity | Fault | None:
-        """By what the pods are recognised that have the certificate named in a manifest."""
+        """Return the identity expected from pods that use the manifest's certificate."""
         if tls is None or not tls.secret_name or not tls.ca_file:
             return None
         certificates = await self._certificate(cluster.namespace, tls.secret_name)
@@ -136,7 +138,7 @@ class NamedObjectsReader:
         return await asyncio.to_thread(identity, cluster.name, tls, certificates, authorities)
 
     async def certificate_ends(self, cluster: Key, tls: Tls | None) -> float | None:
-        """When the certificate expires that a manifest names."""
+        """Return the expiry time of the manifest's certificate."""
         if tls is None or not tls.secret_name:
             return None
         certificates = await self._certificate(cluster.namespace, tls.secret_name)
@@ -182,7 +184,7 @@ class NamedObjectsReader:
         return await self._known(SECRETS.at(namespace, name), lambda found: found.data)
 
     async def _keys(self, namespace: str, name: str) -> tuple[str, ...] | Unknown | None:
-        """Values are forgotten at once."""
+        """Return a Secret's keys without retaining its values."""
         if not name:
             return None
         return await self._known(SECRETS.at(namespace, name), lambda found: tuple(sorted(found.data)), "keys")
@@ -213,7 +215,7 @@ class NamedObjectsReader:
         return None if view is None else part(view)
 
     def doubt(self, cluster: Key) -> None:
-        """Ask again for what this cluster's pods need: it is not well, or gone."""
+        """Invalidate the objects that this cluster's pods need, because it is unhealthy or deleted."""
         for ref, name in list(self._seen):
             if name in OF_CLUSTERS and ref.namespace == cluster.namespace:
                 del self._seen[ref, name]

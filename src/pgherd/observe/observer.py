@@ -1,7 +1,7 @@
-"""One look at one cluster: caches first (no call, :mod:`pgherd.observe.children`), then Patroni when a pod runs.
+"""Observes one cluster: first the caches (:mod:`pgherd.observe.children`), then Patroni if a pod is running.
 
-What could not be read becomes an :class:`~pgherd.facts.unknown.Unknown`; no error of a member or of the database leaves
-here. Only the API server's errors do, because without it there is nothing to decide on.
+Errors of members and databases become :class:`~pgherd.facts.unknown.Unknown`. Only API server errors propagate, because
+no decision is possible without it.
 """
 
 from __future__ import annotations
@@ -47,9 +47,11 @@ from pgherd.observe.teams import TeamsReader
 
 @dataclass(frozen=True)
 class Observer:
-    """Where a look comes from. ``learned`` is :attr:`pgherd.kube.client.Kube.learned`; ``unread`` are the kinds that
-    the caches lack, and why (a person may not list all that the operator may). Without ``teams`` nobody asks for the
-    members of teams."""
+    """The sources of an observation.
+
+    ``learned`` is :attr:`pgherd.kube.client.Kube.learned`. ``unread`` maps uncached kinds to the reason; a user may
+    have fewer permissions than the operator. Without ``teams``, team membership is not queried.
+    """
 
     caches: Caches
     http: aiohttp.ClientSession = field(repr=False)
@@ -60,7 +62,7 @@ class Observer:
     teams: TeamsReader | None = None
 
     async def observe(self, key: Key, resource: PostgresqlResource | None, config: OperatorConfiguration) -> Observed:
-        """Look. ``resource`` is None, or the last known form, of a cluster that is gone."""
+        """Observe a cluster. For a deleted one, ``resource`` is None or its last known state."""
         manifest = read_manifest(resource) if resource is not None else None
         named = await self._named(key, resource, manifest, config)
         names = self._known_names(key, manifest, config, named)
@@ -129,7 +131,7 @@ class Observer:
         manifest: Postgresql | ManifestError | None,
         config: OperatorConfiguration,
     ) -> NamedObjects:
-        """What a cluster that is going needs no more is not asked for."""
+        """Read the referenced objects, unless the cluster is being deleted."""
         if not isinstance(manifest, Postgresql) or resource is None or resource.metadata.deleting:
             return NamedObjects()
         tls = server_tls(manifest, config)

@@ -1,11 +1,11 @@
-"""Asks the server that runs whether it would start with the parameters of a changed manifest.
+"""Tests whether PostgreSQL would start with changed parameters.
 
-A reload ignores a value that PostgreSQL cannot use, and the next start fails, perhaps weeks later. So the values are
-tried out before anything is written: ``postgres -C`` reads them beside a copy of the control file in a folder of its
-own. It checks texts, relations and libraries as a start does, allocates no memory and touches no data.
+A reload ignores an invalid value, and the next start fails, perhaps weeks later. So values are tested before they are
+written, with ``postgres -C`` and a copy of the control file in a temporary directory. This checks values, their
+relations and libraries as a start does, but allocates no shared memory and touches no data.
 
-Invariant: a parameter is refused only if PostgreSQL names it, or the library that it lists. Whatever else goes wrong
-refuses nothing. Answers are remembered, so that a value that stays in the manifest is tried once.
+Invariant: a parameter is rejected only if PostgreSQL names it or a library that it lists. Results are cached, so each
+value is tested once.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ logger = logging.getLogger(__name__)
 CONTAINER = "postgres"
 TIMEOUT = 30.0
 MOST = 5
-"""Parameters that are found in one trial. PostgreSQL names one at a time."""
+"""Maximum invalid parameters found per trial. PostgreSQL reports one at a time."""
 _TRIED = """
 backtrace_functions client_encoding createrole_self_grant datestyle debug_io_direct default_table_access_method
 default_text_search_config lc_messages lc_monetary lc_numeric lc_time log_connections log_destination log_timezone
@@ -113,7 +113,7 @@ class ParameterTrials:
         return refused
 
     def _refused_before(self, key: Key, wanted: Parameters) -> Parameters:
-        """While no server can be asked, a new value is taken over: it may be the cure of a broken cluster."""
+        """Return earlier rejections while no server is available. A new value is accepted: it may be the fix."""
         answer = self._answers.get(key)
         if answer is None:
             return {}
@@ -125,7 +125,7 @@ class ParameterTrials:
 
 
 def _tried(parameters: Parameters) -> Iterator[tuple[str, str]]:
-    """Those of extensions count, too: a library may need them."""
+    """Yield the parameters to test, including those of extensions, which a library may need."""
     for name, value in parameters.items():
         if (name.lower() in (*TRIED, *LIBRARIES) or "." in name) and "$(" not in value:
             yield name, value
@@ -150,7 +150,7 @@ async def refused_parameters(ask: Ask, parameters: Parameters, changed: frozense
 
 
 def command(options: Sequence[str]) -> list[str]:
-    """What a trial runs in the pod."""
+    """Return the command that runs a trial in the pod."""
     return ["sh", "-c", SCRIPT, "trial", *options]
 
 

@@ -1,11 +1,10 @@
-"""Whether the password that a role has is the one that it should have.
+"""Checks roles' stored verifiers against their desired passwords.
 
-Each check costs as many rounds of SHA-256 as ``scram_iterations`` of the server says: milliseconds, or a tenth of a
-second where somebody raised it; and a cluster may have a thousand roles. So the checks run in a thread, one at a time
-for the whole process. Hashing releases the interpreter's lock, and the event loop, which renews the Lease, goes on.
+A check takes ``scram_iterations`` rounds of SHA-256, from milliseconds to a tenth of a second, and a cluster may have a
+thousand roles. So checks run in a thread, one at a time. Hashing releases the GIL, so the event loop keeps renewing the
+Lease.
 
-The results of a cluster's last reading are kept with what they are about, so that nothing is computed twice while roles
-and Secrets stay as they are. What they are about is held in memory anyway: the wanted roles, and the caches of Secrets.
+Results are cached until a role or Secret changes. The cache keys hold only passwords that are in memory anyway.
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ _Question = tuple[str, Verifier, Secret]
 
 
 class PasswordChecks:
-    """Of all clusters of this process."""
+    """Runs and caches the checks for all clusters."""
 
     def __init__(self) -> None:
         self._turn = asyncio.Lock()
         self._answers: dict[Key, dict[_Question, bool]] = {}
 
     async def checked(self, key: Key, catalogs: Catalogs, wanted: DesiredRoles) -> Catalogs:
-        """The catalogues, whose roles say whether their passwords fit."""
+        """Return the catalogs with ``password_fits`` set on their roles."""
         known, answers = self._answers.get(key, {}), dict[_Question, bool]()
         roles: dict[str, RoleFacts] = {}
         for name, role in catalogs.roles.items():
@@ -50,7 +49,7 @@ class PasswordChecks:
         self._answers.pop(key, None)
 
     async def _check(self, question: _Question) -> bool:
-        """One role for each call, so that a process that ends waits for one check at most."""
+        """Check one role per thread call, so that shutdown waits for at most one check."""
         role, verifier, password = question
         async with self._turn:
             return await asyncio.to_thread(verifier.matches, role, password)

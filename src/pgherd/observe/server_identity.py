@@ -1,9 +1,8 @@
-"""What the certificate that a manifest gives to its pods is for, and whether the named authority has signed it.
+"""Derives the server's identity from the manifest's certificate and verifies it against the manifest's CA.
 
-A reference to an authority may be for the certificates of clients, or left over from an earlier one. Then every login
-of the operator would fail, and a database that works would be managed no more. So the pair is tried here first: a
-handshake in memory, with the key that the pods have. If it fails, sessions are encrypted and not verified, and the
-person is told why. Who could bring that about can write the Secret, and with it has the key anyway.
+The CA may be meant for client certificates, or be outdated. Every operator login would then fail, leaving a working
+database unmanaged. So an in-memory handshake tests the pair first. If it fails, sessions are encrypted but not
+verified, and the user is warned. Forcing this fallback requires write access to the Secret that holds the key.
 """
 
 from __future__ import annotations
@@ -27,10 +26,10 @@ FIX = "provide the CA that signed the certificate; until then sessions are encry
 def identity(
     cluster: str, tls: Tls, certificates: Mapping[str, Secret], authorities: Mapping[str, Secret]
 ) -> ServerIdentity | Fault | None:
-    """By what the pods of ``cluster`` are recognised; a Fault when the pair and the authority do not belong together.
+    """Return the identity expected from the pods, or a Fault if the CA does not verify the certificate.
 
-    The mappings are the data of the Secrets that are mounted for ``tls``. None without an authority, and when the files
-    lie elsewhere.
+    The mappings hold the data of the Secrets mounted for ``tls``. Returns None without a CA, or if the files are not in
+    those Secrets.
     """
     chain, key = _pair(tls, certificates)
     folder = "/tlsca" if tls.ca_secret_name else "/tls"
@@ -48,7 +47,7 @@ def identity(
 
 
 def expiry(tls: Tls, certificates: Mapping[str, Secret]) -> float | None:
-    """When the certificate of the pods expires or has expired, in seconds since 1970; None for one that is no use."""
+    """Return the certificate's expiry as a Unix timestamp, or None if it is unusable."""
     chain, key = _pair(tls, certificates)
     if not (chain and key):
         return None
@@ -67,7 +66,7 @@ def _pair(tls: Tls, certificates: Mapping[str, Secret]) -> tuple[Secret | None, 
 
 
 def _key(file: str, folder: str) -> str:
-    """The key of the mounted Secret that a path leads to; a path outside the folder is no key of any Secret."""
+    """Return the Secret key for a mounted file. A path outside the mount matches no key."""
     path = posixpath.normpath(posixpath.join(folder, file))
     return path.removeprefix(f"{folder}/")
 

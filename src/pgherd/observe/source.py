@@ -39,9 +39,9 @@ FROM pg_control_system()
 def source_cluster(
     caches: Caches, manifest: Postgresql, config: OperatorConfiguration, patroni: PatroniCluster | Unknown
 ) -> SourceCluster:
-    """What the manifest names, else what Patroni still follows.
+    """Find the source in the manifest, or else the one that Patroni still follows.
 
-    Found in the caches, so only where this operator looks after the source, too.
+    Only the caches are searched, so this operator must also manage the source.
     """
     section, context = manifest.spec.standby, Context(postgresql=manifest, config=config)
     host = (section.standby_host or "") if section is not None else _followed(patroni)
@@ -50,7 +50,7 @@ def source_cluster(
         return SourceCluster()
     metadata, address = service.metadata, "" if service.spec.cluster_ip == "None" else service.spec.cluster_ip
     if metadata.namespace != context.namespace:
-        # Who may make clusters here may not read the Secrets there.
+        # Permission to create clusters here must not give access to Secrets there.
         return SourceCluster(name=f"{metadata.name}.{metadata.namespace}", address=address)
     cluster = metadata.labels.get(config.kubernetes.cluster_name_label, "")
     names = {secret.role: secret_name(context, secret.role, cluster) for secret in role_secrets(context)}

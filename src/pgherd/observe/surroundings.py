@@ -1,8 +1,8 @@
-"""What all clusters of a namespace share, asked for by name and remembered.
+"""Checks for the objects that all clusters in a namespace share.
 
-These objects carry no label of ours and are never changed by us, so no cache follows them: that would need the right to
-list every service account and role binding of the cluster. What was seen is believed for :data:`BELIEVED` seconds, but
-not while a cluster that needs it is not well. What was missing is asked for again each time.
+They are not watched, because that would need permission to list every ServiceAccount and RoleBinding. An object's
+existence is cached for :data:`BELIEVED` seconds, except while a cluster that needs it is unhealthy. A missing object is
+fetched every time.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ BELIEVED = 1800.0
 
 
 class Surroundings:
-    """A memory that only saves calls."""
+    """A cache of which shared objects exist."""
 
     def __init__(self, kube: Kube) -> None:
         self.kube = kube
@@ -29,7 +29,7 @@ class Surroundings:
         return await self.kube.find(SECRETS.at(namespace, name))
 
     async def known(self, kind: str, namespace: str, names: Iterable[str], *, doubt: bool = False) -> frozenset[str]:
-        """Those of ``names`` that exist. ``doubt``: ask again, whatever was seen."""
+        """Return those of ``names`` that exist. ``doubt`` bypasses the cache."""
         now = asyncio.get_running_loop().time()
         existing = []
         for name in names:

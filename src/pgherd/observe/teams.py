@@ -1,13 +1,12 @@
-"""Asking the Teams API for members, not too often, and never believing a surprise at once (spec api 4.2).
+"""Reads team membership, and confirms it before any login is revoked (spec api 4.2).
 
-Invariant: an answer of the Teams API that fails, is empty or has changed gives new members their roles and takes
-nobody's login. Only a picture that two looks, :data:`BELIEVED` seconds apart, agreed on has no doubts; what was known
-before a failure goes on to count. The memory is of this process: after a start the API is doubted until the second look
-(spec lifecycle W-33).
+Invariant: a failed, empty or changed Teams API response may add roles but never revokes a login. Membership is
+confirmed once two responses, :data:`BELIEVED` seconds apart, agree. After a failure the last known members stay. This
+state is in memory, so nothing is confirmed just after a start (spec lifecycle W-33).
 
-An edited ``PostgresTeam`` is certain and counts at once. A deleted one may come back (a tool that replaces objects), so
-it is doubted for :data:`BELIEVED` seconds. After a start, nobody knows whether one was deleted before: for so long,
-teams that no object names are doubted.
+An edited ``PostgresTeam`` takes effect immediately. A deleted one may be in the middle of a replacement, so its
+deletion is unconfirmed for :data:`BELIEVED` seconds. After a start, the same delay applies to teams that no object
+names.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class _Answer(msgspec.Struct):
 
 @dataclass
 class _Picture:
-    """What was seen last, since when it has been so, and when somebody looked; ``trouble`` of the last look."""
+    """The last response, the times when it first appeared and was last checked, and the last error."""
 
     content: object
     since: float
@@ -96,7 +95,7 @@ class TeamsReader:
     _turns: dict[str, asyncio.Lock] = field(default_factory=dict)
 
     async def read(self, config: OperatorConfiguration, owner: str, objects: Iterable[PostgresTeam] | str) -> Teams:
-        """What is known for clusters of the team ``owner``; ``objects`` is a sentence when they cannot be seen."""
+        """Return the teams for clusters owned by ``owner``. ``objects`` is an error message if they are unreadable."""
         doubts, troubles = [], []
         additional, unconfirmed = AdditionalTeams(), ""
         if config.teams_api.enable_postgres_team_crd:
@@ -127,7 +126,7 @@ class TeamsReader:
         return Teams(additional, members, tuple(doubts), unconfirmed, tuple(troubles), has_api(config))
 
     async def _members(self, config: OperatorConfiguration, team: str) -> _Picture:
-        """From memory, or asked anew; one question at a time for each team."""
+        """Return the cached members or fetch them, with one request at a time per team."""
         async with self._turns.setdefault(team, asyncio.Lock()):
             now = asyncio.get_running_loop().time()
             picture = self._answers.get(team)
@@ -161,7 +160,7 @@ class TeamsReader:
             raise TeamsApiError(f"{url} did not return a team") from None
 
     async def _token(self, config: OperatorConfiguration) -> Secret:
-        """Read for every question, so that a new token counts at once."""
+        """Read the token for every request, so that a rotation takes effect immediately."""
         name = config.kubernetes.oauth_token_secret_name
         if not name:
             raise TeamsApiError("the option oauth_token_secret_name is empty")
@@ -179,7 +178,7 @@ class TeamsReader:
     async def follow(
         self, configuration: Callable[[], OperatorConfiguration], on_change: Callable[[], None]
     ) -> NoReturn:
-        """Ask again for every team that somebody asked for, for ever, and tell when there is news."""
+        """Poll all known teams until cancelled, and call ``on_change`` when one changes."""
         while True:
             await asyncio.sleep(BELIEVED + 1)
             news = False
@@ -193,5 +192,5 @@ class TeamsReader:
 
 
 def has_api(config: OperatorConfiguration) -> bool:
-    """Whether there is a Teams API to ask."""
+    """True if a Teams API is configured."""
     return bool(config.teams_api.enable_teams_api) and urlsplit(config.teams_api.teams_api_url).hostname != EXAMPLE

@@ -1,9 +1,8 @@
-"""For how long nobody can write, measured as a client would: by writing.
+"""Measures a write pause as a client would, by writing.
 
-While a step runs that stops writes, a session with each member asks fifty times a second whether it leads, and if so
-commits an empty message to the write-ahead log. The pause is what lies between the last commit of the former primary
-and the first of the next. Commits wait for a synchronous standby, as those of clients do. A session survives the
-promotion of its member, so nobody connects again and again.
+During a disruptive step, one session per member tries fifty times a second to commit an empty WAL message. The pause is
+the time between the last commit on the old primary and the first on the new one. Commits wait for a synchronous
+standby, as clients' commits do. Sessions survive a promotion, so there is no need to reconnect.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ SLOW = 0.5
 
 
 class WriteProbe:
-    """Measures from its making until :meth:`stop`. ``members`` gives the addresses of this moment."""
+    """Measures from creation until :meth:`stop`. ``members`` returns the current addresses."""
 
     def __init__(self, members: Callable[[], Collection[Address]]) -> None:
         self._members = members
@@ -33,7 +32,7 @@ class WriteProbe:
         self._task = asyncio.create_task(self._follow(), name="write probe")
 
     def stop(self) -> float | None:
-        """Seconds without writes so far, one that goes on included; None when nobody could write from the beginning."""
+        """Stop and return the seconds without writes, including an ongoing pause. None if no write ever succeeded."""
         self._task.cancel()
         if self._wrote_at is None:
             return None

@@ -1,8 +1,8 @@
-"""Patroni's REST API of one member (spec lifecycle 3.5, spec instance 2.6): plain HTTP, the pod's IP, port 8008.
+"""Client for one member's Patroni REST API, over HTTP on port 8008 (spec lifecycle 3.5, spec instance 2.6).
 
-Invariant: an error tells whether Patroni may have acted. PatroniError is Patroni's own "no" and nothing happened;
-Unreachable is no answer, and the member may still be doing what it was asked, so the caller looks again before it asks
-again. Nothing is retried here for the same reason.
+Invariant: the error type tells whether Patroni may have acted. PatroniError is a refusal, and nothing happened.
+Unreachable means no response, and the request may still be running. The caller must then observe before retrying, so
+nothing is retried here.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from pgherd.patroni.login import USER
 PORT = 8008
 UNAUTHORIZED = 401
 TIMEOUT = 30.0
-"""Seconds for an answer to a question (the reference's)."""
+"""Seconds to wait for a read request, as in the Zalando operator."""
 RESTART_TIMEOUT = 300.0
 """Seconds for PostgreSQL to stop, with its last checkpoint, and to start again."""
 SWITCHOVER_TIMEOUT = 90.0
@@ -47,9 +47,9 @@ class PatroniClient:
         timeout: float = TIMEOUT,
         passwords: Sequence[Secret] = (),
     ) -> None:
-        """``address`` is an IP of either version; anything else raises Unreachable (a pod that has no IP yet).
+        """Raise Unreachable unless ``address`` is an IPv4 or IPv6 address.
 
-        ``passwords``: of its API (:mod:`pgherd.patroni.login`); one that is refused is followed by the next.
+        ``passwords`` are tried in order (:mod:`pgherd.patroni.login`).
         """
         try:
             ip = ipaddress.ip_address(address)
@@ -79,7 +79,7 @@ class PatroniClient:
         return replace(cluster, dynamic=dynamic)
 
     async def status(self) -> MemberStatus:
-        """What the member says about itself (``GET /patroni``); it answers while PostgreSQL is down too."""
+        """Return the member's own status (``GET /patroni``). This works while PostgreSQL is down."""
         return member_status(await self._object("GET", "/patroni"))
 
     async def config(self) -> Configuration:
@@ -104,7 +104,7 @@ class PatroniClient:
         return await self._text("POST", "/switchover", json=body, timeout=SWITCHOVER_TIMEOUT)
 
     async def failover(self, candidate: str) -> str:
-        """Give ``candidate`` the leadership of a cluster without a healthy leader; returns when it leads."""
+        """Promote ``candidate`` in a cluster without a healthy leader, and wait for it."""
         return await self._text("POST", "/failover", json={"candidate": candidate}, timeout=SWITCHOVER_TIMEOUT)
 
     async def cancel_switchover(self) -> str:
@@ -150,7 +150,7 @@ class PatroniClient:
     async def _answer(
         self, method: str, path: str, json: Mapping[str, Any] | None, timeout: float
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """A good one. Questions are asked without a login; a refused login has done nothing, so the next is tried."""
+        """Yield a successful response. GET needs no login. A rejected login has no effect, so the next is tried."""
         limit = aiohttp.ClientTimeout(total=timeout, sock_connect=min(self._timeout, 10.0))
         *former, last = [""] if method == "GET" or not self._logins else self._logins
         try:
@@ -182,7 +182,7 @@ class PatroniClient:
 
 @dataclass(frozen=True)
 class Members:
-    """Those of one cluster, and the passwords of their API."""
+    """Creates clients for the members of one cluster."""
 
     session: aiohttp.ClientSession = field(repr=False)
     passwords: tuple[Secret, ...] = ()

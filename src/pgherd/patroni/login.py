@@ -1,9 +1,8 @@
-"""Who may steer a Patroni: restart members, move the leadership, change the configuration.
+"""Credentials for the Patroni requests that restart, switch over or reconfigure.
 
-Pods of our image take such requests from inside the pod, and with a password that follows from the superuser's. Pods
-and operator have that one already, so nothing new has to be stored, and who learns the derived one cannot log in to the
-database. The other side is ``src/pgherd_instance/patroni/access.py``. Other images ignore it, unless they are told to
-ask.
+pgherd's image accepts these from inside the pod, or with a password derived from the superuser's. Both sides already
+know that one, so nothing new is stored, and the derived password cannot log in to the database. The server side is
+``src/pgherd_instance/patroni/access.py``. Other images ignore the password by default.
 """
 
 from __future__ import annotations
@@ -18,5 +17,5 @@ PURPOSE = b"Patroni's REST API"
 
 
 def api_password(superuser: Secret) -> Secret:
-    """From the password that a pod was started with."""
+    """Derive the API password from the superuser password that the pod started with."""
     return Secret(hmac.new(superuser.reveal().encode(), PURPOSE, hashlib.sha256).hexdigest())

@@ -1,4 +1,4 @@
-"""What a command asks a member: the same questions as :class:`~pgherd.patroni.client.PatroniClient`, once each."""
+"""Read-only Patroni requests for the command line, without the import time of aiohttp."""
 
 from __future__ import annotations
 
@@ -30,10 +30,7 @@ async def read_cluster(address: str) -> PatroniCluster:
 
 
 async def read_member(address: str) -> MemberStatus:
-    """What one member says about itself; the caller sets the time limit.
-
-    Raises Unreachable or PatroniError when it does not answer.
-    """
+    """Return a member's own status. The caller sets the timeout. Raises Unreachable or PatroniError."""
     return member_status(await _object(address, "/patroni"))
 
 

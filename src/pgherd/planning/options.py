@@ -16,7 +16,7 @@ AT_START = (
     "debug.enable_database_access",
     "logging_rest_api.api_port",
 )
-"""Options that count from the next start of the operator."""
+"""Options that take effect only when the operator restarts."""
 
 
 def differing(old: OperatorConfiguration, new: OperatorConfiguration) -> list[str]:

@@ -1,4 +1,4 @@
-"""From one look to a plan: the same for the running operator and for ``pgherd plan``."""
+"""Turns an observation into a plan, for both the operator and ``pgherd plan``."""
 
 from __future__ import annotations
 
@@ -54,8 +54,11 @@ Trial = Callable[[Observed, Postgresql], Awaitable[Mapping[str, str]]]
 
 @dataclass(frozen=True)
 class PlannedPass:
-    """A plan with what it was made from. ``context`` is None when the manifest cannot be used, and for a cluster that
-    is going. The members of that one are told something with the password of ``superuser``."""
+    """A plan and its inputs.
+
+    ``context`` is None if the manifest is invalid or the cluster is being deleted. During deletion, ``superuser``
+    provides the password for Patroni.
+    """
 
     observed: Observed
     plan: Plan
@@ -64,7 +67,7 @@ class PlannedPass:
 
     @property
     def wanted(self) -> int | None:
-        """Members asked for; None when that cannot be read."""
+        """The desired number of members, or None if unknown."""
         return replica_count(self.context) if self.context else None
 
     @property
@@ -73,7 +76,7 @@ class PlannedPass:
 
     @cached_property
     def advice(self) -> Sequence[Notice]:
-        """What a person should know about the manifest, and about what the configuration names."""
+        """Warnings about the manifest and the objects that the configuration refers to."""
         if self.context is None:
             return ()
         complaints = [Notice("InfrastructureRole", fault) for fault in self.observed.named.complaints]
@@ -86,7 +89,7 @@ class PlannedPass:
 
     @property
     def unsettled(self) -> bool:
-        """Whether something was not well or could not be read, so that the next look may see another picture."""
+        """True if a member is unhealthy or the catalogs were unreadable, so the next pass may see something else."""
         observed = self.observed
         if is_going(observed):
             return False
@@ -101,12 +104,12 @@ class PlannedPass:
 
     @property
     def target(self) -> Target:
-        """What the steps are for."""
+        """Connection details for running the steps."""
         return Target(self.database, self._poolers, self._patroni)
 
     @property
     def _patroni(self) -> tuple[Secret, ...]:
-        """Of the members' API. While the superuser's password rotates, pods were started with one of two."""
+        """The Patroni API passwords. During a superuser password rotation, pods may have either of two."""
         credential = self.superuser
         if self.context is not None:
             credential = self.context.credentials.get(self.context.config.users.super_username)
@@ -115,21 +118,21 @@ class PlannedPass:
 
     @property
     def _poolers(self) -> PoolerPods | None:
-        """Whose clients can wait while the primary changes."""
+        """The pooler pods that can be paused while the primary changes."""
         if self.context is None or (credential := self.context.credentials.get(pooler_user(self.context))) is None:
             return None
         gates = self.observed.pooler_gates(pooler_name(self.context, ServiceRole.MASTER))
         return PoolerPods(self.observed.key, gates, credential.password) if gates else None
 
     def account(self, failures: Sequence[str]) -> StatusFacts:
-        """What the status is derived from."""
+        """Collect the facts from which the status is derived."""
         resource = self.observed.resource
         former: Mapping[str, Any] = read_status(resource) if resource is not None else {}
         return StatusFacts(self.observed, self.plan, self.wanted, failures, self.unhandled, former, self.advice)
 
 
 def is_going(observed: Observed) -> bool:
-    """The cluster was deleted: really gone, or waiting for a finalizer. Then nothing is made for it any more."""
+    """True if the cluster is deleted or waits for a finalizer. Nothing is created for it then."""
     resource = observed.resource
     return resource is None or resource.metadata.deleting
 
@@ -137,7 +140,7 @@ def is_going(observed: Observed) -> bool:
 async def plan_pass(
     observed: Observed, config: OperatorConfiguration, databases: Databases, now: datetime, trial: Trial | None = None
 ) -> PlannedPass:
-    """Plan for a cluster that is wanted; reads the catalogues when roles or databases may differ."""
+    """Plan for a cluster that is not being deleted. Reads the catalogs if roles or databases may differ."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql):
         return PlannedPass(observed, Plan(observed.key))
@@ -157,7 +160,7 @@ async def plan_pass(
 
 
 async def _source(observed: Observed, context: Context, addresses: Sequence[Address]) -> SourceServer | Unknown:
-    """What the cluster's source says, which has the same roles; asked only while that decides something."""
+    """Query the source server, which has the same roles, if the standby role is changing."""
     change = role_change(observed, context)
     if change is None or not change.host or not addresses:
         return NOT_ASKED
@@ -182,10 +185,10 @@ def require_usable(manifest: Postgresql, config: OperatorConfiguration, *, creat
 def plan_tear_down(
     observed: Observed, config: OperatorConfiguration, now: datetime, *, gone: bool = False
 ) -> PlannedPass:
-    """Plan the deletion of a cluster that is going.
+    """Plan the teardown of a deleted cluster.
 
-    A resource that is there and does not wait for our finalizer is left alone until it is ``gone``: either everything
-    was removed already, or it is still the turn of somebody else (foreground deletion, another operator's finalizer).
+    A resource without our finalizer is left alone until it is ``gone``. Either the teardown is complete, or foreground
+    deletion or another finalizer comes first.
     """
     resource = observed.resource
     if not gone and resource is not None and FINALIZER not in resource.metadata.finalizers:
@@ -206,7 +209,7 @@ def _superuser(observed: Observed, config: OperatorConfiguration) -> Credential 
 
 
 def superuser_address(observed: Observed, context: Context) -> Address | None:
-    """With the password that the database is known to have, else the one that the Secret names."""
+    """Return the login whose password the database is known to have, or else the Secret's current one."""
     addresses = superuser_addresses(observed, context)
     catalogs = observed.catalogs
     if len(addresses) > 1 and isinstance(catalogs, Catalogs):
@@ -217,10 +220,9 @@ def superuser_address(observed: Observed, context: Context) -> Address | None:
 
 
 def superuser_addresses(observed: Observed, context: Context) -> tuple[Address, ...]:
-    """The leader's own address: names and services may be out of reach, and lag behind a failover.
+    """Return logins at the leader's IP, because Services may be unreachable or lag behind a failover.
 
-    None while the password is in no Secret: the database cannot know it yet. Two while it rotates: the database has
-    one of both passwords.
+    There are none until the password is stored in a Secret, and two during a rotation.
     """
     leader = observed.leader
     credential = context.credentials.get(context.config.users.super_username)
@@ -236,7 +238,7 @@ def superuser_addresses(observed: Observed, context: Context) -> tuple[Address, 
 
 
 def _identity(observed: Observed, context: Context, leader: str) -> ServerIdentity | None:
-    """By what the leader is recognised; None while it has a certificate that it signed itself."""
+    """Return the leader's expected TLS identity, or None while its certificate is self-signed."""
     pod, named = observed.child("Pod", leader), observed.named.certificate
     used = certificates(context)
     if used is None or not isinstance(pod, Pod) or not all(map(pod.mounts, used.secrets.values())):

@@ -1,6 +1,6 @@
-"""Reading the catalogues: the roles that matter, and all databases.
+"""Reads the managed roles and all databases from the catalogs.
 
-Only the roles asked for are read (spec lifecycle 4.6): a database may hold thousands that are none of our business.
+Only the requested roles are read, because a cluster may have thousands of others (spec lifecycle 4.6).
 """
 
 from __future__ import annotations
@@ -18,10 +18,9 @@ SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid
   FROM pg_database
 """
 
-# The order of the flags is that of ROLE_FLAGS. Logins of earlier rotations are found by their names, and the last two
-# columns are about them, and about other roles that are to go. What belongs to a role can be handed over, but for
-# default privileges; what depends on it in any other way cannot. Members of teams are known by a setting
-# (pgherd.desired.databases.teams).
+# Flags are in the order of ROLE_FLAGS. Logins from earlier rotations are found by name. For these and other roles to be
+# dropped, the last two columns list the databases with owned objects, which can be reassigned, and those with other
+# dependencies, including default privileges. A setting marks team members (pgherd.desired.databases.teams).
 _ROLES = """
 SELECT r.rolname,
        ARRAY[r.rolsuper, r.rolinherit, r.rolcreaterole, r.rolcreatedb, r.rolcanlogin, r.rolreplication, r.rolbypassrls],
@@ -59,7 +58,7 @@ SELECT member.rolname, granted.rolname, bool_or(direct.admin_option)
  ORDER BY member.rolname, granted.rolname
 """
 
-# A connection limit of -2 marks a database whose DROP was interrupted: nobody can enter it.
+# A connection limit of -2 marks a database whose DROP was interrupted. It accepts no connections.
 _DATABASES = """
 SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper
   FROM pg_database d JOIN pg_roles r ON r.oid = d.datdba
@@ -68,9 +67,9 @@ SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper
 
 
 async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: Iterable[str] = ()) -> Catalogs:
-    """Version, all databases, and those of the named roles that exist. Needs a superuser (``pg_authid``).
+    """Read the version, all databases and the named roles in one round trip. Needs a superuser (``pg_authid``).
 
-    The server is asked once. ``leaving`` are roles that are to go, so it matters what depends on them.
+    For the roles in ``leaving``, which are to be dropped, dependencies are read too.
     """
     wanted = sorted(set(role_names))
     names = sorted({*wanted, *leaving})

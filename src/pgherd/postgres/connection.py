@@ -1,21 +1,18 @@
-"""One short-lived connection per cluster and pass.
+"""Short-lived superuser connections.
 
-No pools: thousands of clusters would otherwise hold thousands of sessions in databases that are not ours.
-Every connection
+There is no pool, because it would hold idle sessions in thousands of databases. Every connection:
 
-* resolves names in ``pg_catalog`` only, because it is a superuser's and a schema of a user must not shadow a function;
-* is a superuser's from its first statement: the owner of a database may set ``role`` for all its sessions, and what is
-  created would then belong to him;
-* starts no triggers, event triggers included: their functions may be a user's;
-* commits with ``synchronous_commit=local``, because a missing synchronous standby must not hang the operator
-  (spec lifecycle 4.6);
-* is given up after ``ANSWER_WITHIN`` without an answer: a pod that stands still, or a node that is gone, says nothing
-  for ever, and the cluster needs the operator then;
-* ends a statement after ``STATEMENT_TIMEOUT`` and a wait for a lock after ``LOCK_TIMEOUT``, because a role or database
-  that a user's transaction holds is mended in the next pass and must not block that user's others.
+* resolves names only in ``pg_catalog``, so that a user's schema cannot shadow a function;
+* resets ``role``, which a database owner could set to take ownership of new objects;
+* fires no triggers or event triggers, whose functions may be a user's;
+* uses ``synchronous_commit=local``, so that a missing synchronous standby cannot hang the operator (spec lifecycle
+  4.6);
+* is abandoned after ``ANSWER_WITHIN`` without a response, because a hung pod or lost node never responds;
+* applies ``STATEMENT_TIMEOUT`` and ``LOCK_TIMEOUT``, so that it does not block users while it waits for a lock. The
+  next pass retries.
 
-TLS is required (spec lifecycle 4.1). The server's certificate is verified where its authority is known
-(:class:`~pgherd.facts.certificates.ServerIdentity`); otherwise the pods have signed theirs themselves.
+TLS is required (spec lifecycle 4.1). The certificate is verified if its CA is known
+(:class:`~pgherd.facts.certificates.ServerIdentity`). Otherwise it is self-signed.
 """
 
 from __future__ import annotations
@@ -62,14 +59,14 @@ class Address:
     sslmode: str = "require"
     """libpq's: ``require`` encrypts without verifying, ``prefer`` also accepts a server without TLS."""
     identity: ServerIdentity | None = None
-    """With one, ``host`` is an IP, and a server that cannot prove this identity is told nothing."""
+    """If set, ``host`` must be an IP, and the server must prove this identity before the login."""
 
     def __str__(self) -> str:
         return f"{self.user}@{self.host}:{self.port}/{self.database}"
 
 
 class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
-    """One that waits for :data:`ANSWER_WITHIN` at most: the server's own time limits need a server that runs."""
+    """A connection with a client-side timeout, because server-side timeouts need a responsive server."""
 
     async def wait(self, *args: Any, **kwargs: Any) -> Any:
         try:
@@ -103,7 +100,7 @@ async def _connected(address: Address, writable: bool, timeout: int) -> Connecti
         "role": "none",
         "session_replication_role": "replica",
         "synchronous_commit": "local",
-        # A database may say that its sessions only read; that is about its users. A standby still refuses writes.
+        # Override a database's read-only default. A standby still refuses writes.
         "default_transaction_read_only": "off",
         "statement_timeout": f"{STATEMENT_TIMEOUT}s",
         "lock_timeout": f"{LOCK_TIMEOUT}s",
@@ -131,9 +128,9 @@ async def _connected(address: Address, writable: bool, timeout: int) -> Connecti
 
 
 def _server(address: Address, files: ExitStack) -> str:
-    """Where libpq connects to, and by what it recognises the server. It reads ``files`` while it connects."""
+    """Return the host and TLS settings. ``files`` must stay open while libpq connects."""
     if address.identity is None:
-        # A root certificate in the home of whoever runs this would turn "require" into verification.
+        # A root certificate in the user's home directory would turn "require" into verification.
         return make_conninfo(host=address.host, sslmode=address.sslmode, sslrootcert=NO_ROOT_CERTIFICATE)
     authorities = files.enter_context(file_in_memory(address.identity.authorities))
     return make_conninfo(
@@ -142,7 +139,7 @@ def _server(address: Address, files: ExitStack) -> str:
 
 
 def _login_failure(error: psycopg.Error, address: Address) -> PgherdError:
-    """Tell "no answer" from "no": libpq gives a failed login as text only, in which the server's part says FATAL."""
+    """Distinguish a refused login from an unreachable server. libpq provides only the message text."""
     text = " ".join(str(error).split())
     starting = ("is starting up", "is shutting down", "not yet accepting connections", "in recovery mode")
     if "FATAL" in text and not any(phrase in text for phrase in starting):
@@ -174,14 +171,14 @@ async def fetch(conn: Connection, query: LiteralString, *parameters: Any) -> lis
 
 
 async def fetch_together(conn: Connection, queries: Iterable[Query]) -> list[list[TupleRow]]:
-    """All rows of each query; the server is asked once for all of them."""
+    """Return the rows of each query, in one round trip."""
     async with conn.pipeline():
         cursors = [await conn.execute(query, parameters) for query, parameters in queries]
         return [await cursor.fetchall() for cursor in cursors]
 
 
 async def execute_together(conn: Connection, statements: Iterable[sql.Composable | bytes]) -> None:
-    """All of them or none, in one transaction; the server is asked once."""
-    async with conn.pipeline():  # what is sent before an answer is awaited is one transaction to the server
+    """Execute the statements in one transaction and one round trip."""
+    async with conn.pipeline():  # a pipeline is one implicit transaction
         for statement in statements:
             await conn.execute(statement if isinstance(statement, bytes) else statement.as_bytes(conn))

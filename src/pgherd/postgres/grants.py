@@ -61,7 +61,7 @@ _LATER = {Kind.TABLES: sql.SQL("TABLES"), Kind.SEQUENCES: sql.SQL("SEQUENCES")}
 
 
 def grants_query(grants: Sequence[Grant]) -> Query:
-    """What to ask; :func:`read_grants` takes the answer with the same grants."""
+    """Build the query whose rows :func:`read_grants` parses, given the same grants."""
     columns = (
         [grant.role for grant in grants],
         [grant.schema for grant in grants],
@@ -81,10 +81,7 @@ def read_grants(grants: Sequence[Grant], rows: Iterable[Any]) -> dict[Grant, Gra
 
 
 def grant(place: Grant, privileges: Iterable[str], creators: Iterable[str]) -> Iterator[sql.Composed]:
-    """``GRANT`` of several privileges on what ``place`` names, first on what ``creators`` make later.
-
-    All belongs into one transaction, here and in :func:`revoke`.
-    """
+    """Grant privileges on ``place`` and on future objects of ``creators``. Run in one transaction."""
     words, role = _listed(privileges), sql.Identifier(place.role)
     yield from _by_default(place, creators, sql.SQL("GRANT {} ON {} TO {}").format(words, _LATER[place.kind], role))
     yield sql.SQL("GRANT {} ON {} TO {}").format(words, _object(place, place.name), role)
@@ -93,7 +90,7 @@ def grant(place: Grant, privileges: Iterable[str], creators: Iterable[str]) -> I
 def revoke(
     place: Grant, privileges: Iterable[str], creators: Iterable[str], keeps: Iterable[str]
 ) -> Iterator[sql.Composed]:
-    """``REVOKE`` of the same; ``keeps`` are tables on which the role has them again at the end."""
+    """Undo :func:`grant`, except on the tables in ``keeps``. Run in one transaction."""
     words, role = _listed(privileges), sql.Identifier(place.role)
     yield from _by_default(place, creators, sql.SQL("REVOKE {} ON {} FROM {}").format(words, _LATER[place.kind], role))
     yield sql.SQL("REVOKE {} ON {} FROM {}").format(words, _object(place, place.name), role)

@@ -50,8 +50,10 @@ SELECT kind, string_agg(name, ', ' ORDER BY name)
    AND (%s::text = '' OR place = %s::text AND kind <> 'SCHEMAS')
  GROUP BY kind
 """
-"""What a role has made, in all schemas or in one: kind, and names that the server has quoted. Arrays and the types of
-rows have no privileges of their own."""
+"""Lists a role's objects in one or all schemas, as quoted names by kind.
+
+Array and row types have no privileges of their own.
+"""
 
 
 def create_schema(name: str, owner: str) -> sql.Composed:
@@ -83,7 +85,7 @@ def alter_default_privileges(creator: Creator, granted: Iterable[DefaultPrivileg
 
 
 def grant_on_objects(objects: dict[Kind, bytes], granted: Iterable[DefaultPrivilege]) -> Iterator[bytes]:
-    """The same on what exists; ``objects`` are the names of each kind, quoted by the server."""
+    """Grant the same privileges on existing ``objects``, whose names the server has quoted."""
     for (role, kind), privileges in _grouped(granted):
         if names := objects.get(kind):
             start = sql.SQL("GRANT {} ON {} ").format(_listed(privileges), _OBJECTS[kind])

@@ -29,8 +29,8 @@ SELECT c.rolname::text, coalesce(n.nspname::text, ''), d.defaclobjtype::text, r.
  WHERE c.rolname = ANY (%s::text[])
 """
 
-# The versions that could be installed are read from the server's files, and only for what is installed. One to which no
-# script leads counts as none.
+# Available versions come from the server's files, so they are read only for installed extensions. A version without an
+# update path is ignored.
 _EXTENSIONS = """
 SELECT e.extname::text, n.nspname::text, e.extversion,
        CASE WHEN a.default_version = e.extversion OR EXISTS (
@@ -45,11 +45,11 @@ SELECT e.extname::text, n.nspname::text, e.extversion,
 """
 
 _KINDS = {"n": Kind.SCHEMAS, "r": Kind.TABLES, "S": Kind.SEQUENCES, "f": Kind.FUNCTIONS, "T": Kind.TYPES}
-"""``defaclobjtype``; kinds of later versions (large objects) are none of our business."""
+"""Values of ``defaclobjtype``. Newer kinds, such as large objects, are ignored."""
 
 
 def schema_queries(wanted: DesiredSchemas) -> tuple[Query, ...]:
-    """What to ask; :func:`read_schemas` takes the answers in the same order."""
+    """Build the queries whose results :func:`read_schemas` takes, in the same order."""
     extensions = [name for name, _ in wanted.extensions]
     queries: tuple[Query, ...] = ((_SCHEMAS, (list(wanted.names),)), (_DEFAULTS, (list(wanted.creators),)))
     return (*queries, (_EXTENSIONS, (extensions,))) if extensions else queries

@@ -56,7 +56,7 @@ def set_role_setting(role: str, setting: str, value: str) -> sql.Composed:
 
 
 def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:
-    """A person's own login; all of it belongs into one transaction."""
+    """Create or update a personal login. Run in one transaction."""
     role = sql.Identifier(step.role)
     yield sql.SQL("{} ROLE {} LOGIN INHERIT {} PASSWORD {} VALID UNTIL {}").format(
         sql.SQL("ALTER" if exists else "CREATE"),
@@ -74,7 +74,7 @@ def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:
 
 
 def retire_login(role: str, name: str, moment: str) -> tuple[sql.Composed, ...]:
-    """No login, the moment as a setting, another name; all of it belongs into one transaction."""
+    """Disable the login, record the time in a setting, and rename the role. Run in one transaction."""
     renamed = sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(role), sql.Identifier(name))
     return (
         alter_role(role, ("NOLOGIN",), None),
@@ -84,7 +84,7 @@ def retire_login(role: str, name: str, moment: str) -> tuple[sql.Composed, ...]:
 
 
 def restore_login(present: str, role: str) -> tuple[sql.Composed, ...]:
-    """The way back."""
+    """Undo :func:`retire_login`."""
     return (
         sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(present), sql.Identifier(role)),
         alter_role(role, ("LOGIN",), None),
@@ -93,7 +93,7 @@ def restore_login(present: str, role: str) -> tuple[sql.Composed, ...]:
 
 
 def reassign_owned(role: str, heir: str) -> sql.Composed:
-    """``REASSIGN OWNED``: in the database of the connection, and of what all databases share."""
+    """``REASSIGN OWNED`` for the current database and for shared objects."""
     return sql.SQL("REASSIGN OWNED BY {} TO {}").format(sql.Identifier(role), sql.Identifier(heir))
 
 
@@ -121,9 +121,9 @@ def close_schema(schema: str, intruders: Iterable[str]) -> Iterator[sql.Composed
 
 
 def install_lookup(schema: str, role: str, *, anew: bool) -> tuple[sql.Composed, ...]:
-    """The poolers' lookup function; all of it belongs into one transaction. It can be repeated.
+    """Install the poolers' lookup function. Idempotent.
 
-    Everybody may call a new function until that is taken away, hence the one transaction.
+    Run in one transaction, because PUBLIC may call a new function until that is revoked.
     """
     names = {
         "schema": sql.Identifier(schema),
@@ -153,7 +153,7 @@ def create_publication(name: str, tables: Iterable[tuple[str, str]]) -> sql.Comp
 
 
 def alter_publication(name: str, tables: Iterable[tuple[str, str]]) -> tuple[sql.Composed, ...]:
-    """Set the tables and what is published; both belong into one transaction."""
+    """Set the tables and the published operations. Run in one transaction."""
     publication = sql.Identifier(name)
     return (
         sql.SQL("ALTER PUBLICATION {} SET TABLE {}").format(publication, _tables(tables)),

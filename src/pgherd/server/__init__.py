@@ -1,1 +1,1 @@
-"""What the operator serves over HTTP: probes for the kubelet and metrics for Prometheus. It only looks."""
+"""The operator's read-only HTTP server: kubelet probes and Prometheus metrics."""

@@ -1,8 +1,7 @@
-"""What the metrics say of each cluster, read from what the operator works with, so it costs no request.
+"""Collects each cluster's metric values from the operator's memory, without any request.
 
-Most of it stands in the caches, and is as fresh as the API server's word. The lag of a replica is the difference of the
-positions that Patroni writes to its pods every few seconds, in bytes of WAL; so it is up to one ``loop_wait`` old, like
-the lag that ``patronictl list`` shows. Where Patroni keeps its state in etcd there is none.
+Replica lag is the difference between the WAL positions that Patroni writes to its pods. It is up to one ``loop_wait``
+old, as in ``patronictl list``, and unavailable if Patroni uses etcd.
 """
 
 from __future__ import annotations
@@ -33,10 +32,12 @@ from pgherd.observe.manifest import read_status
 from pgherd.patroni.answers import view_of_pods
 
 AT_ONCE = 20
-"""Clusters that are read before other work gets its turn."""
+"""Clusters to read before yielding to the event loop."""
 PLANNED = (Origin.MANIFEST, Origin.CONFIGURATION, Origin.OPERATION, Origin.OBSERVATION)
-"""What a pause of writes usually goes back to. These sums begin at zero, because a counter that appears with its first
-pause hides that one from ``increase()``."""
+"""The usual causes of a write pause.
+
+Their counters start at zero, because ``increase()`` misses the first value of a new series.
+"""
 _STATES = {"True": 1, "False": 0}
 
 
@@ -89,7 +90,7 @@ class Reading:
 
     @property
     def timeline(self) -> int | None:
-        """The leader's."""
+        """The leader's timeline."""
         leader = self.patroni.leader
         return leader.timeline if leader is not None and isinstance(leader.timeline, int) else None
 
@@ -105,7 +106,7 @@ class Reading:
 
     @property
     def recoverable_until(self) -> float | None:
-        """Now, while the leader's WAL reaches the archive; else when that ended. None when no leader speaks of it."""
+        """Now if archiving works, otherwise the time when it began to fail. None if no leader reports an archive."""
         leader, archive = self.patroni.leader, self.archive
         if leader is None or archive is None or not archive.since:
             return None
@@ -156,7 +157,7 @@ def by_their_pods(members: Iterable[Pod]) -> PatroniCluster:
 
 
 def seconds(time: str) -> float | None:
-    """Since 1970; None for what is no time."""
+    """Convert an ISO time to a Unix timestamp, or None if it is invalid."""
     try:
         return datetime.fromisoformat(time).timestamp()
     except ValueError:

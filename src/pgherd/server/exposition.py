@@ -1,10 +1,8 @@
-"""Everything that can be measured, as Prometheus reads it, piece by piece.
+"""Streams the metrics in the Prometheus text format.
 
-Nothing is kept between two scrapes: each is read from what the operator works with, so a cluster that is gone has no
-series. 1,000 clusters have some 14,000 of them, which take a tenth of a second to write down; so the loop goes on with
-its work after every :data:`AT_ONCE`, and only one family at a time is in memory.
-
-The series of clusters are the leader's alone; otherwise each standby would count every cluster once more.
+Nothing is kept between scrapes, so a deleted cluster has no series. 1,000 clusters have about 14,000 series, which take
+a tenth of a second to render. Rendering therefore yields after every :data:`AT_ONCE` series and holds one family at a
+time. Only the leader exports cluster series, so that they are not counted twice.
 """
 
 from __future__ import annotations
@@ -60,7 +58,7 @@ class Exposition:
 
 
 class _SingleCollector(Collector):
-    """A family where the library wants a registry."""
+    """Adapts one metric family to the registry interface."""
 
     def __init__(self, family: Metric) -> None:
         self._family = family

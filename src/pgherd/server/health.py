@@ -1,12 +1,11 @@
-"""Whether the operator lives, and whether it is ready: the two questions of a kubelet.
+"""The liveness and readiness probes.
 
-Any answer shows that the event loop runs. Beyond that, the operator counts as dead when no sign of life of the API
-server came for :data:`SILENCE` although the connections stand: informers reconnect by themselves after 90 s, so what is
-still silent then is stuck in a way that only a new start may cure. A leader that the API server does not answer has
-lost its Lease, and has ended, long before.
+Any response proves that the event loop runs. Liveness also fails if an informer hears nothing for :data:`SILENCE`.
+Informers reconnect after 90 s, so one that is still silent is stuck and needs a restart. A leader that cannot reach the
+API server loses its Lease and exits much earlier.
 
-It is ready when every kind was listed once, or may not be listed, which only for the clusters' own kind is an obstacle.
-So a standby is ready as well: it could lead at once.
+The operator is ready once every kind has been listed or refused; only ``postgresql`` must be listable. A standby is
+ready too, because it could take over immediately.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ def _now() -> float:
 
 @dataclass(frozen=True)
 class Health:
-    """``patience`` in seconds. What has never been heard of is silent since ``started``."""
+    """The probes' state. ``patience`` is in seconds. Silence is counted from ``started`` at the earliest."""
 
     caches: Caches
     patience: float = SILENCE
@@ -44,7 +43,7 @@ class Health:
         return silences
 
     def why_dead(self) -> str:
-        """Empty while it lives."""
+        """Return why liveness fails, or an empty string."""
         silent = {kind: seconds for kind, seconds in self.silence().items() if seconds > self.patience}
         if not silent:
             return ""
@@ -52,7 +51,7 @@ class Health:
         return f"no sign of life from the API server for {max(silent.values()):.0f} s about {kinds}"
 
     def why_unready(self) -> str:
-        """Empty when it is ready."""
+        """Return why readiness fails, or an empty string."""
         informers = self.caches.informers
         if not informers:
             return "the caches have not started"

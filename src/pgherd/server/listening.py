@@ -1,11 +1,10 @@
-"""Where the operator listens.
+"""The operator's listening sockets.
 
-Invariant: nothing that happens here ends or delays the operator. A port that is taken is an error in the log with its
-cure, and is tried again until it is free: databases must not be left alone over a probe. A pod whose probes cannot be
-answered is started again by its kubelet, which shows in ``kubectl describe pod`` like any other failing probe.
+Invariant: nothing here stops or delays the operator. If the port is in use, the error is logged and the bind is
+retried, so databases stay managed. In a pod, the kubelet reports the failing probe and restarts the container.
 
-In a pod the reference's ``api_port`` on all addresses counts. With a kubeconfig, on a machine where other operators may
-run, it is a free port on loopback, which the log names.
+In a pod the default is ``api_port`` on all addresses. With a kubeconfig it is a free loopback port, which is logged,
+because other operators may run on the machine.
 """
 
 from __future__ import annotations
@@ -31,9 +30,9 @@ Handler = Callable[[BaseRequest], Awaitable[StreamResponse]]
 logger = logging.getLogger(__name__)
 
 RETRY = 10.0
-"""Seconds until a port that could not be had is tried again."""
+"""Seconds between attempts to bind."""
 GRACE = 1.0
-"""Seconds that answers under way get at the end."""
+"""Seconds to wait for open requests at shutdown."""
 KEEP_ALIVE = 75.0
 """Seconds that a connection without a request is kept: longer than usual scrape intervals."""
 OFF = "off"
@@ -68,7 +67,7 @@ def parse_binding(text: str) -> Binding | None:
 
 
 def usual_binding(port: int, *, in_pod: bool) -> Binding:
-    """Where to listen when nobody said."""
+    """Return the default listen address."""
     return Binding("", port) if in_pod else Binding("127.0.0.1", 0)
 
 
@@ -97,9 +96,10 @@ async def listen(
 
 
 def reachable(binding: Binding, towards: str) -> str:
-    """URL at which other pods find what listens on ``binding``; all addresses: the one that faces the host ``towards``.
+    """Return the URL at which other pods reach ``binding``.
 
-    Nothing is sent. Raises OSError when there is no way to that host.
+    For a wildcard address, uses the interface that routes to ``towards``, without sending anything. Raises OSError if
+    there is no route.
     """
     if binding.address and not ip_address(binding.address).is_unspecified:
         return f"http://{binding}"
@@ -110,7 +110,7 @@ def reachable(binding: Binding, towards: str) -> str:
 
 
 async def _socket(binding: Binding, retry: float, what: str) -> socket.socket:
-    """A listening socket; one that cannot be had now is waited for."""
+    """Open a listening socket, retrying until it succeeds."""
     level = logging.ERROR
     while True:
         try:

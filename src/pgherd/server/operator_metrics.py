@@ -22,11 +22,11 @@ from pgherd.kube.caches import Caches
 from pgherd.server.health import Health
 
 NO_ANSWER = "none"
-"""Label ``code`` of a request that nobody answered."""
+"""Value of the label ``code`` for a request without a response."""
 
 
 def own_families(configuration: LiveConfiguration, *, leads: bool) -> Iterator[Metric]:
-    """Which version this is, whether it leads, and which configuration counts."""
+    """Yield the version, leadership and configuration metrics."""
     yield InfoMetricFamily("pgherd_build", "The version of this operator.", {"version": __version__})
     yield GaugeMetricFamily("pgherd_leader", "1 while this process holds the Lease and works.", int(leads))
     yield GaugeMetricFamily(
@@ -42,7 +42,7 @@ def own_families(configuration: LiveConfiguration, *, leads: bool) -> Iterator[M
 
 
 def loop_families(controller: Controller, requests: Counter[tuple[str, int]]) -> Iterator[Metric]:
-    """The work: what waits, what was done, what was asked of the API server."""
+    """Yield the queue, pass, step and API request metrics."""
     queue, counters = controller.queue, controller.counters
     yield GaugeMetricFamily("pgherd_queue_depth", "Clusters that wait for a worker.", len(queue))
     yield GaugeMetricFamily("pgherd_queue_busy", "Clusters being reconciled.", queue.busy)
@@ -68,7 +68,7 @@ def loop_families(controller: Controller, requests: Counter[tuple[str, int]]) ->
 
 
 def cache_families(caches: Caches, health: Health) -> Iterator[Metric]:
-    """What is known, and since when nothing was heard."""
+    """Yield the size and staleness of each cache."""
     objects = GaugeMetricFamily("pgherd_cache_objects", "Objects in the caches.", labels=["kind"])
     for kind, store in {informer.store.resource.kind: informer.store for informer in caches.informers}.items():
         objects.add_metric([kind], len(store))

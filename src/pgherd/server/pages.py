@@ -1,7 +1,7 @@
-"""The pages: ``/healthz``, ``/readyz``, ``/metrics`` and the reference's API, with or without a slash at the end.
+"""Routes ``/healthz``, ``/readyz``, ``/metrics`` and the Zalando API, with or without a trailing slash.
 
-Answers are JSON, but for the metrics: the word ``"OK"`` (spec api 3.7), or an object with the ``error``. There is
-no authentication but for ``/config/``: nothing else here is secret, and nothing can be changed.
+Except for metrics, responses are JSON: ``"OK"`` (spec api 3.7) or an object with ``error``. Only ``/config/`` needs
+authentication. Nothing else is secret, and nothing can be changed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""All that one operator serves over HTTP, put together from what the operator works with."""
+"""Assembles the operator's HTTP server."""
 
 from __future__ import annotations
 

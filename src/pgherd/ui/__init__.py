@@ -1,13 +1,11 @@
-"""The web console: a page is a view model, a template and a test.
+"""The web console. Each page has a view model, a template and a test.
 
-====================  ============================================================================
-``application``       addresses, rendering, and the stream of an open page
-``pages``             what each page asks for
-``access``            who may use a console on somebody's own machine
-``changes``           what is followed, and who waits for a change of which cluster
-``herd``              all clusters: what needs somebody, what pgherd does itself (pure)
-``topology``          one cluster as a drawing (pure)
-``lanes``             a plan over time as a drawing (pure)
-``change_preview``    an edited manifest before it is sent (pure)
-====================  ============================================================================
+* ``application``: the routes
+* ``pages``: the page handlers
+* ``page_request``: a handler's input and output
+* ``access``, ``sign_in``: request checks and authentication
+* ``changes``, ``streams``: live updates of open pages
+* ``fleet``: the health of all clusters (pure)
+* ``topology``, ``lanes``, ``timeline``: diagram layouts (pure)
+* ``change_preview``, ``merge``: validation and merging of an edited manifest (pure)
 """

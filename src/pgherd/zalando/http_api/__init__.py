@@ -1,1 +1,1 @@
-"""The HTTP API of the reference operator (spec lifecycle 1.13), answered from what this operator works with."""
+"""The Zalando operator's HTTP API (spec lifecycle 1.13)."""

@@ -1,10 +1,10 @@
-"""Paths and answers of the reference's HTTP API.
+"""Routes of the Zalando operator's HTTP API.
 
-Invariant: an answer about clusters or workers is the leader's. A standby passes the question on, so it does not matter
-in which of the operator's pods a program asks; while nobody leads the answer is an error, never ``"idle"``.
+Invariant: only the leader answers for clusters and workers. A standby forwards the request, so clients may ask any pod.
+Without a leader the response is an error, never ``"idle"``.
 
-As in the reference a slash at the end makes no difference, the method is not looked at, and every error below these
-paths has the status 500. Nothing can be changed here, and nothing secret is shown (:mod:`.redaction`).
+As in the Zalando operator, trailing slashes and the method are ignored, and every error has status 500. The API is
+read-only and redacts secrets.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from pgherd.zalando.http_api.workers import IDLE, Workers
 
 PREFIXES = frozenset({"status", "config", "clusters", "workers", "databases"})
 RELAYED = "X-Pgherd-Relayed"
-"""Header of a question that a standby passes on: it is not passed on again."""
+"""Header that marks a forwarded request, so that it is not forwarded again."""
 LONGEST = 60.0
 """Seconds for an answer, as in the reference."""
 

@@ -1,4 +1,4 @@
-"""Clusters as the reference tells of them: by team, with their objects, with their databases."""
+"""The cluster, team and database responses of the Zalando API."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pgherd.zalando.http_api.times import go_time
 
 @dataclass(frozen=True)
 class Clusters:
-    """Those of this operator."""
+    """The clusters that this operator manages."""
 
     controller: Controller
     kube: Kube
@@ -65,10 +65,10 @@ class Clusters:
         return {name: sorted(named) for name, named in databases.items() if named}
 
     async def changes(self, key: Key, *, busy: bool) -> list[dict[str, Any]]:
-        """Changes of the manifest that were carried through, oldest first, from the record of the cluster.
+        """Return the completed manifest changes, oldest first.
 
-        That a quiet change has ended is written down with the next one. So the last entry counts unless the cluster is
-        being worked on (``busy``).
+        A change without client impact stays open in the history until the next one, so the last entry counts as
+        complete unless the cluster is ``busy``.
         """
         entries = await read_history(self.kube, key)
         if busy and entries and entries[-1].ended is None:
@@ -97,7 +97,7 @@ class Clusters:
         return {"MasterEndpoint": None, "ReplicaEndpoint": None, **dict(zip(refs, shown, strict=True))}
 
     async def _object(self, ref: Ref[Any]) -> Any:
-        """For everybody, without the long list of who owns which field."""
+        """Fetch an object, redacted and without ``managedFields``."""
         manifest = await self.kube.find(ref.resource.whole().at(ref.namespace, ref.name))
         if manifest is None:
             return None
@@ -106,17 +106,17 @@ class Clusters:
 
 
 def _end(entry: Entry) -> datetime:
-    """When it ended, or when its last step began where nobody wrote that down."""
+    """Return the end time or, if none is recorded, the start of the last step."""
     return entry.ended or max((step.began for step in entry.steps), default=entry.began)
 
 
 def team_of(resource: PostgresqlResource) -> str:
-    """As the manifest names it."""
+    """Return ``spec.teamId``."""
     return str(fields(resource.spec).get("teamId") or "")
 
 
 def error_of(resource: PostgresqlResource) -> Any:
-    """What is wrong, as a sentence; the reference's empty object when nothing is."""
+    """Return the cluster's error message, or an empty object as the Zalando operator does."""
     for condition in read_status(resource).get("conditions") or ():
         if (condition.get("type"), condition.get("status")) in (("ConfigurationValid", "False"), ("Degraded", "True")):
             return condition.get("message", "")

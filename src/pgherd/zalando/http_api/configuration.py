@@ -1,8 +1,7 @@
-"""The answer of ``/config/``: how the operator was started, and every option under its name in Go.
+"""The ``/config/`` response: startup settings, and every option under its Go name.
 
-Who asks from the operator's own pod (``kubectl exec``, ``kubectl port-forward``) or with the token gets everything,
-passwords hidden. Anybody else gets the one option that the reference's web UI reads at its start, so that
-it works as it is (spec lifecycle W-29).
+Requests from the operator's own pod (``kubectl exec``, ``kubectl port-forward``) or with the token get everything
+except passwords. Others get only the option that the Zalando UI needs to start (spec lifecycle W-29).
 """
 
 from __future__ import annotations
@@ -67,7 +66,7 @@ def is_loopback(address: str | None) -> bool:
 
 
 def open_part(config: OperatorConfiguration) -> dict[str, Any]:
-    """What everybody may read."""
+    """Return the part that needs no authentication."""
     return {"controller": {}, "operator": {go_name(OPEN): value_of(config, OPEN)}}
 
 

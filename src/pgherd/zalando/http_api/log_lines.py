@@ -1,7 +1,7 @@
-"""The last log lines about each cluster (spec lifecycle 1.14).
+"""Recent log lines by cluster (spec lifecycle 1.14).
 
-Invariant: all clusters together keep at most :data:`KEPT` lines, so a large herd takes no more memory than a small one.
-A cluster has its last ``ring_log_lines`` as long as the others were not very talkative meanwhile.
+Invariant: at most :data:`KEPT` lines are kept in total, so memory does not grow with the fleet. A cluster keeps its
+last ``ring_log_lines`` unless other clusters' lines displace them.
 """
 
 from __future__ import annotations

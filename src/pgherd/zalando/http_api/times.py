@@ -15,7 +15,7 @@ def rfc3339(seconds: float) -> str:
 
 
 def go_time(moment: datetime) -> str:
-    """The same of a time that knows its zone."""
+    """Format an aware datetime like :func:`rfc3339`."""
     return moment.astimezone(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
 
 

@@ -1,14 +1,13 @@
-"""Workers as the reference has them: each looks after some clusters, and is idle when all of these are done with.
+"""Emulates the Zalando operator's workers, each of which is idle when all its clusters are done.
 
-Invariant: ``"idle"`` means that every change made before the question was carried through, or has failed and the status
-of its cluster says why (spec lifecycle part 10, point 1). Programs wait for it. So an answer that would be idle is held
-back until it is certain that no change is still on its way from the API server to us: a fresh list of all clusters
-shows none that is newer than ours, and for :data:`QUIET` afterwards nothing came.
+Invariant: ``"idle"`` means that every earlier change has completed, or has failed with the reason in the status (spec
+lifecycle part 10, point 1). Clients wait for this. So it is reported only if a fresh list shows no cluster newer than
+the cache, and no event arrives for :data:`QUIET` afterwards.
 
-A cluster in which nothing has moved for ``resource_check_timeout`` does not count any more, although it is not as
-wanted: the reference gives up then, and a program must not wait for ever.
+A cluster without progress for ``resource_check_timeout`` counts as done, as in the Zalando operator, so that clients do
+not wait forever.
 
-A pass here is no thread, so the number of a worker is made up: by the name of the cluster, the same in every process.
+Passes are not tied to threads. A cluster's worker number is a hash of its name, the same in every process.
 """
 
 from __future__ import annotations
@@ -51,7 +50,7 @@ _VERSIONS = Resource(POSTGRESQLS.group, POSTGRESQLS.version, POSTGRESQLS.plural,
 
 
 class Work(NamedTuple):
-    """A cluster that is not done with; ``since`` in seconds of the epoch."""
+    """An unfinished cluster. ``since`` is a Unix timestamp."""
 
     cluster: Key
     since: float
@@ -77,17 +76,17 @@ class Workers:
         return statuses
 
     async def status(self, number: int) -> Any:
-        """The same of one worker."""
+        """Return the status of one worker."""
         work = await self._certain_work(lambda: [item for item in self._work() if self.of(item.cluster) == number])
         return next((self._status(item) for item in work if self.of(item.cluster) == number), IDLE)
 
     async def _certain_work(self, work: Callable[[], list[Work]]) -> list[Work]:
-        """What there is to do; nothing only when no change can be on its way."""
+        """Return the outstanding work. The result is empty only if no change can be in transit."""
         if now := work():
             return now
         if unheard := [Work(key, time.time()) async for key in self._unheard()]:
             return unheard
-        # What had been heard by then is in the queue now, if it is not done with.
+        # Let events that were already received reach the queue.
         await asyncio.sleep(QUIET)
         return work()
 
@@ -114,7 +113,7 @@ class Workers:
         return sizes
 
     def process(self, cluster: Key, since: float | None = None) -> Mapping[str, Any]:
-        """What is being done to a cluster, in the words of its status; without a name when it is done with."""
+        """Describe the current work on a cluster. The name is empty if there is none."""
         if since is None:
             since = next((work.since for work in self._work() if work.cluster == cluster), None)
         if since is None:
@@ -122,7 +121,7 @@ class Workers:
         return {"Name": _process_name(self._resource(cluster)), "StartTime": rfc3339(since)}
 
     def _work(self) -> list[Work]:
-        """What is being worked on comes first."""
+        """List the unfinished clusters, those with a running pass first."""
         controller = self.controller
         patience = controller.configuration().timeouts.resource_check_timeout.total_seconds()
         present, now = controller.queue.present, time.time()
@@ -131,7 +130,7 @@ class Workers:
         return sorted(work, key=lambda item: (not controller.queue.is_busy(item.cluster), item))
 
     async def _unheard(self) -> AsyncIterator[Key]:
-        """Clusters of which the API server has a newer version, or one that we have not heard of."""
+        """Yield the clusters that are missing or outdated in the cache."""
         caches = self.controller.observer.caches
         store = caches.store(POSTGRESQLS)
         for informer in caches.informers:
