@@ -45,9 +45,9 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
 from pgherd.planning.passes import session
+from pgherd.server.assembly import Served
 from pgherd.server.health import SILENCE
-from pgherd.server.listening import Binding, parse_binding, usual_binding
-from pgherd.server.served import Served
+from pgherd.server.listener import Binding, parse_binding, usual_binding
 from pgherd.zalando.http_api.configuration import API_TOKEN, Start
 
 logger = logging.getLogger(__name__)

@@ -14,7 +14,7 @@ from pgherd.facts import fingerprint
 from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, STATEFUL_SETS
-from pgherd.observe.former_secrets import claimed_elsewhere, clone_secret, former_names
+from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, former_names
 from plan.worlds import KEY, LEADER, decoded, observed
 
 TEMPLATE = "{}.{}.credentials.postgresql.acid.zalan.do"

@@ -3,7 +3,7 @@ from __future__ import annotations
 import yaml
 
 from pgherd.ui.change_preview import editable, read
-from pgherd.ui.rebasing import merge_patch
+from pgherd.ui.merge import merge_patch
 
 RESOURCE = {
     "apiVersion": "acid.zalan.do/v1",

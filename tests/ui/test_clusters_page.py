@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from pgherd.ui.herd import Health, Row, search
+from pgherd.ui.fleet import Health, Row, search
 from pgherd.ui.pages.clusters import PER_PAGE, _in_place
 
 

@@ -23,7 +23,7 @@ from browser import MILLISECONDS, SMALLEST, Visitor, complaints, first_paint, hi
 from kubeservers import run_localkube
 from pgherd.api.crd import crds
 from pgherd.api.release import released
-from pgherd.ui.pages.operating import OPERATIONS
+from pgherd.ui.pages.operations import OPERATIONS
 
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("fleet-console")]
 

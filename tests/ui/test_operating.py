@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.ui.pages.operating import OPERATIONS
+from pgherd.ui.pages.operations import OPERATIONS
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pgherd.ui.streams import difference
 
-PAGE = '<h1>{}</h1><div id="herd"><!--part herd-->{}<!--end--></div><ul id="rows"><!--part rows-->{}<!--end--></ul>'
+PAGE = '<h1>{}</h1><div id="fleet"><!--part fleet-->{}<!--end--></div><ul id="rows"><!--part rows-->{}<!--end--></ul>'
 
 
 def test_only_a_part_that_changed_is_sent() -> None:

@@ -9,12 +9,12 @@ work.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 
-from pgherd.act import certificates, members, objects, operations, superuser, upgrades, volumes
+from pgherd.act import certificates, members, objects, operations, poolers, superuser, upgrades, volumes
 from pgherd.act.clients import Clients, Target
 from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
-from pgherd.act.interruptions import interrupt
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
@@ -57,6 +57,8 @@ from pgherd.plan.volumes.provider import AdjustVolume
 
 Watcher = Callable[[Step], None]
 """Called just before each step, to record events and logs."""
+
+Interruption = RestartMember | RecreatePod | Switchover | Failover | TakeOver | ExchangeData | NameData
 
 
 async def act(plan: Plan, clients: Clients, target: Target, starting: Watcher) -> Outcome:
@@ -151,3 +153,35 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await operations.run_for(clients, step, lambda inner: _run(inner, clients, target))
         case _:
             raise PgherdError(f"no executor for {type(step).__name__} ({step.describe()}); this is a bug in pgherd")
+
+
+async def interrupt(clients: Clients, target: Target, step: Interruption) -> None:
+    """Run the step with the poolers paused. Errors of the step propagate."""
+    kube, patroni = clients.kube, Members(clients.http, target.patroni)
+    match step:
+        case RestartMember():
+            async with _clients_wait(clients, target):
+                await members.restart(patroni, step)
+        case Switchover():
+            async with _clients_wait(clients, target):
+                await members.switchover(patroni, step)
+        case Failover():
+            async with _clients_wait(clients, target, at_once=True):
+                await members.operate(patroni, step)
+        case TakeOver():
+            await upgrades.take_over(kube, patroni, step, _clients_wait(clients, target))
+        case ExchangeData():
+            await upgrades.exchange(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
+        case NameData():
+            await upgrades.name_data(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
+        case RecreatePod():
+            await upgrades.recreate(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
+
+
+def _clients_wait(
+    clients: Clients, target: Target, seconds: int = poolers.SHORT, *, at_once: bool = False
+) -> AbstractAsyncContextManager[None]:
+    """Clients of the primary's pooler wait during the block, if there is one."""
+    if target.poolers is None:
+        return nullcontext()
+    return poolers.clients_wait(clients.http, target.poolers, seconds, at_once=at_once)

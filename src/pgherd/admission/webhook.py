@@ -27,7 +27,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.errors import Fenced, NotFound, PgherdError
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, VALIDATING_WEBHOOKS
-from pgherd.server.listening import Binding, listen, parse_binding
+from pgherd.server.listener import Binding, listen, parse_binding
 
 logger = logging.getLogger(__name__)
 

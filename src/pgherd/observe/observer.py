@@ -34,12 +34,12 @@ from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import SECRETS
 from pgherd.observe.children import read_children
-from pgherd.observe.former_secrets import claimed_elsewhere, clone_secret, former_names
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
+from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, former_names
 from pgherd.observe.source import source_cluster
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader

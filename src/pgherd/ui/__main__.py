@@ -15,7 +15,7 @@ from pathlib import Path
 
 from pgherd.errors import PgherdError
 from pgherd.ui.links import Links, write_link
-from pgherd.ui.listening import listen
+from pgherd.ui.listener import listen
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -55,7 +55,7 @@ def _serve(options: argparse.Namespace, listener: socket.socket) -> None:
     def links() -> Links:
         return known if options.link_file else Links(_Told(address, browser=options.browser))
 
-    from pgherd.ui.own_console import serve
+    from pgherd.ui.local_console import serve
 
     serve(options, listener, links)
 

@@ -21,7 +21,7 @@ from starlette.responses import PlainTextResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from pgherd.ui.links import ENTER, Links
-from pgherd.ui.people import Person
+from pgherd.ui.permissions import Person
 
 logger = logging.getLogger(__name__)
 

@@ -10,10 +10,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from pgherd.api.manifest.databases import Grant
+from pgherd.client.credentials import connection_strings
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
 from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
+from pgherd.facts.key import Key
 
 ORIGINS: Mapping[RoleOrigin, str] = {
     RoleOrigin.MANIFEST: "manifest",
@@ -137,3 +139,15 @@ def _grant(grant: Grant) -> str:
     tables = f".{', '.join(grant.tables)}" if grant.tables else ""
     place = f" on {grant.schema_}{tables}" if grant.schema_ else ""
     return f"{grant.role}: {', '.join(map(str, grant.privileges))}{place}"
+
+
+def settings(cluster: Key, role: str, database: str, service: str = "") -> Mapping[str, str]:
+    """Return connection strings by label, without passwords. ``service`` defaults to the primary's."""
+    service = service or cluster.name
+    host = f"{service}.{cluster.namespace}.svc"
+    forward = f"kubectl port-forward -n {cluster.namespace} service/{service} 5432"
+    return {
+        "psql on this machine": f"pgherd psql {cluster.name} -n {cluster.namespace} -U {role} -d {database}",
+        **connection_strings(host, 5432, database, role),
+        "From outside": f"{forward} & psql 'host=localhost user={role} dbname={database} sslmode=require'",
+    }

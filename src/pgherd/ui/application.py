@@ -33,22 +33,21 @@ from pgherd.ui import streams
 from pgherd.ui.assets import ADDRESS, STATIC, Assets
 from pgherd.ui.changes import Changes
 from pgherd.ui.documentation import documentation
+from pgherd.ui.page_request import Console, Page, Visit, failure
 from pgherd.ui.pages import (
     access,
     cluster,
     clusters,
     configuration,
-    deleting,
-    editing,
+    deletion,
+    editor,
     logs,
-    operating,
+    operations,
     operator,
     recovery,
 )
 from pgherd.ui.pages.documentation import Reader
-from pgherd.ui.pages.failure import failure
 from pgherd.ui.rendering import whole
-from pgherd.ui.visit import Console, Page, Visit
 from pgherd.zalando.ui_api.endpoints import ENDPOINTS, answer
 
 HERE = "/clusters/{namespace}/{name}"
@@ -59,26 +58,26 @@ PAGES: tuple[tuple[str, Asked, str], ...] = (
     ("/recovery", recovery.all_recoveries, "GET"),
     ("/operator", operator.operator, "GET"),
     ("/operator/options", operator.options, "GET"),
-    ("/new", editing.new, "GET"),
-    ("/new", editing.create, "POST"),
+    ("/new", editor.new, "GET"),
+    ("/new", editor.create, "POST"),
     (HERE, cluster.cluster, "GET"),
     (f"{HERE}/history", cluster.history, "GET"),
     (f"{HERE}/recovery", recovery.recovery, "GET"),
     (f"{HERE}/recovery", recovery.restore, "POST"),
     (f"{HERE}/logs", logs.logs, "GET"),
-    (f"{HERE}/edit", editing.edit, "GET"),
-    (f"{HERE}/plan", editing.plan, "POST"),
+    (f"{HERE}/edit", editor.edit, "GET"),
+    (f"{HERE}/plan", editor.plan, "POST"),
     (f"{HERE}/access", access.roles, "GET"),
     (f"{HERE}/access", access.password, "POST"),
     (f"{HERE}/configuration", configuration.configuration, "GET"),
-    (f"{HERE}/delete", deleting.delete, "GET"),
-    (f"{HERE}/delete", deleting.delete, "POST"),
-    (f"{HERE}/now", operating.now, "GET"),
-    (f"{HERE}/now", operating.now, "POST"),
-    (f"{HERE}/wake", operating.wake, "GET"),
-    (f"{HERE}/wake", operating.wake, "POST"),
-    (f"{HERE}/{{action:str}}", operating.operation, "GET"),
-    (f"{HERE}/{{action:str}}", operating.operation, "POST"),
+    (f"{HERE}/delete", deletion.delete, "GET"),
+    (f"{HERE}/delete", deletion.delete, "POST"),
+    (f"{HERE}/now", operations.now, "GET"),
+    (f"{HERE}/now", operations.now, "POST"),
+    (f"{HERE}/wake", operations.wake, "GET"),
+    (f"{HERE}/wake", operations.wake, "POST"),
+    (f"{HERE}/{{action:str}}", operations.operation, "GET"),
+    (f"{HERE}/{{action:str}}", operations.operation, "POST"),
 )
 
 
@@ -123,7 +122,7 @@ async def _health(_: Request) -> Response:
 
 async def _check(console: Console, request: Request) -> Response:
     try:
-        return JSONResponse(await editing.check(Visit(console, request, request.state.admission.person)))
+        return JSONResponse(await editor.check(Visit(console, request, request.state.admission.person)))
     except PgherdError as error:
         return JSONResponse({"error": str(error)}, failure(error).status)
 

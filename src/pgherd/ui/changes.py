@@ -16,7 +16,7 @@ from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.kube.store import Change
-from pgherd.ui.herd import Row, row
+from pgherd.ui.fleet import Row, row
 
 PAUSE = 1.0
 EACH = 0.1

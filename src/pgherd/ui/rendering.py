@@ -14,7 +14,7 @@ from pgherd.forecast.durations import in_words
 from pgherd.history import sentences
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
-from pgherd.ui.visit import Page, Visit, address
+from pgherd.ui.page_request import Page, Visit, address
 
 TEMPLATES = Environment(
     loader=PackageLoader("pgherd.ui"),

@@ -20,11 +20,11 @@ from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube, connect
 from pgherd.ui.access import Access
 from pgherd.ui.application import application
-from pgherd.ui.listening import listen
-from pgherd.ui.serving import run
-from pgherd.ui.sign_in.door import SignIn
+from pgherd.ui.listener import listen
 from pgherd.ui.sign_in.identities import Identities, Impersonation
 from pgherd.ui.sign_in.issuer import Client, Issuer
+from pgherd.ui.sign_in.middleware import SignIn
+from pgherd.ui.web_server import run
 
 ORDINARY_PORTS = {"http": 80, "https": 443}
 

@@ -11,10 +11,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from pgherd.errors import PgherdError
 from pgherd.ui.access import Admission
-from pgherd.ui.pages.failure import failure
+from pgherd.ui.page_request import Page, Visit, failure
 from pgherd.ui.pages.logs import new_lines
 from pgherd.ui.rendering import main_part, part
-from pgherd.ui.visit import Page, Visit
 
 MEDIA_TYPE = "text/event-stream"
 _PART = re.compile(r"<!--part (\w+)-->(.*?)<!--end-->", re.S)

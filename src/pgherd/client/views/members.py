@@ -24,7 +24,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, STATEFUL_SETS, Resource
 from pgherd.observe.instances import instances
 from pgherd.patroni.answers import view_of_pods
-from pgherd.patroni.reading import read_cluster, read_member
+from pgherd.patroni.reader import read_cluster, read_member
 
 REACHABLE_WITHIN = 1.5
 """Timeout for reaching pods, in seconds. They are often unreachable from outside Kubernetes."""

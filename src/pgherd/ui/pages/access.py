@@ -8,9 +8,8 @@ from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
-from pgherd.ui.access_table import Access, access, proposed_login
-from pgherd.ui.connecting import settings
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.access_table import Access, access, proposed_login, settings
+from pgherd.ui.page_request import Page, Visit
 
 logger = logging.getLogger(__name__)
 

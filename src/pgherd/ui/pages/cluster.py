@@ -7,9 +7,9 @@ import asyncio
 from pgherd.client.views.overview import find, overview
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history
-from pgherd.ui import herd
+from pgherd.ui import fleet
+from pgherd.ui.page_request import Page, Visit
 from pgherd.ui.topology import draw
-from pgherd.ui.visit import Page, Visit
 
 LAST = 3
 
@@ -27,7 +27,7 @@ async def cluster(visit: Visit) -> Page:
         "cluster.html",
         {
             "key": key,
-            "row": herd.row(resource) if resource is not None else None,
+            "row": fleet.row(resource) if resource is not None else None,
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
             "members": seen.members,

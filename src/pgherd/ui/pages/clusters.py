@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pgherd.ui import herd
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui import fleet
+from pgherd.ui.page_request import Page, Visit
 
 PER_PAGE = 50
 
@@ -14,7 +14,7 @@ async def clusters(visit: Visit) -> Page:
     """All clusters that the person may see."""
     rows = await visit.rows()
     text = visit.query("q")
-    fitting = herd.search(rows, text)
+    fitting = fleet.search(rows, text)
     number = _number(visit.query("page"))
     shown, moved = _in_place(visit, fitting[(number - 1) * PER_PAGE : number * PER_PAGE], fitting)
     return Page(
@@ -22,9 +22,9 @@ async def clusters(visit: Visit) -> Page:
         {
             "all": rows,
             "healthy": sum(entry.health.is_as_wanted for entry in rows),
-            "needing": herd.matters(rows, needing_somebody=True),
-            "going_on": herd.matters(rows, needing_somebody=False),
-            "teams": herd.by_team(rows),
+            "needing": fleet.matters(rows, needing_somebody=True),
+            "going_on": fleet.matters(rows, needing_somebody=False),
+            "teams": fleet.by_team(rows),
             "query": text,
             "offers": await visit.offers(await visit.home()),
             "found": fitting,
@@ -38,7 +38,7 @@ async def clusters(visit: Visit) -> Page:
     )
 
 
-def _in_place(visit: Visit, first: Sequence[herd.Row], rows: Sequence[herd.Row]) -> tuple[list[herd.Row], int]:
+def _in_place(visit: Visit, first: Sequence[fleet.Row], rows: Sequence[fleet.Row]) -> tuple[list[fleet.Row], int]:
     """Keep the row order of an open page stable, and append new rows until it is full.
 
     ``first`` holds the rows that a reload would show. Returns the rows and how many are out of order.

@@ -8,7 +8,7 @@ from pgherd.client.views.members import dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.facts.unknown import Unknown
 from pgherd.ui.configuration_table import of_manifest, of_parameters
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.page_request import Page, Visit
 
 
 async def configuration(visit: Visit) -> Page:

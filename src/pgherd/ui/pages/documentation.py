@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.ui.documentation import HERE, Documentation
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.page_request import Page, Visit
 
 
 class Reader:

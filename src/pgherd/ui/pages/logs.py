@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
 from pgherd.client.views.overview import find
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.page_request import Page, Visit
 
 TAIL = 300
 """Lines initially read from each pod."""

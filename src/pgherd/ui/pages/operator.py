@@ -16,9 +16,9 @@ from pgherd.client.views.cluster_checks import installation
 from pgherd.client.views.operators import operators
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
-from pgherd.ui import herd
+from pgherd.ui import fleet
 from pgherd.ui.configuration_table import Setting, of_options
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.page_request import Page, Visit
 
 READ = Right("list", OPERATOR_CONFIGURATIONS)
 FROM_NOBODY = (Origin.BUILT_IN, Origin.SCHEMA_DEFAULT)
@@ -39,7 +39,7 @@ async def operator(visit: Visit) -> Page:
     except PgherdError as error:
         content["problem"] = str(error)
     waiting = [row for row in rows if row.waits]
-    content |= {"waiting": herd.matters(waiting, needing_somebody=False), "count": len(waiting)}
+    content |= {"waiting": fleet.matters(waiting, needing_somebody=False), "count": len(waiting)}
     checks = [] if content["problem"] else await _checks(home)
     return Page("operator.html", {**content, "checks": checks}, live=True)
 

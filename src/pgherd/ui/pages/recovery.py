@@ -16,11 +16,11 @@ from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, 
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.ui import herd
+from pgherd.ui import fleet
 from pgherd.ui.change_preview import Draft
-from pgherd.ui.pages.editing import creation
-from pgherd.ui.time_line import base_of, gaps, time_line
-from pgherd.ui.visit import Page, Visit
+from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.pages.editor import creation
+from pgherd.ui.timeline import base_of, gaps, time_line
 
 SHOWN = 200
 SHIFT = re.compile(r"-?\d{1,5}")
@@ -109,7 +109,7 @@ async def restore(visit: Visit) -> Page:
 async def all_recoveries(visit: Visit) -> Page:
     """List all clusters by recoverability, worst first."""
     rows = await visit.rows()
-    fitting = herd.search(rows, visit.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
-    safe = sum(row.recovery.rank == herd.SAFE for row in rows)
+    fitting = fleet.search(rows, visit.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
+    safe = sum(row.recovery.rank == fleet.SAFE for row in rows)
     content = {"all": rows, "shown": fitting[:SHOWN], "found": fitting, "safe": safe, "query": visit.query("q")}
     return Page("recoveries.html", content, live=True)

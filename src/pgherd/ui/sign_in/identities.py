@@ -17,8 +17,8 @@ from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.identity import Identity
-from pgherd.ui.people import Person
-from pgherd.ui.sign_in.proof import EMAIL, Proof
+from pgherd.ui.permissions import Person
+from pgherd.ui.sign_in.issuer import EMAIL, Proof
 
 ANYBODY = "pgherd-person"
 """Shared name of the users who are not listed individually. Their permissions come from groups."""

@@ -20,11 +20,42 @@ from starlette.responses import Response
 
 from pgherd.errors import Forbidden, PgherdError, Unreachable
 from pgherd.facts.secret import Secret
-from pgherd.ui.sign_in.proof import Proof
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "Ed25519")
 LEEWAY = 10
 """Seconds by which clocks may differ."""
+
+GROUPS = "groups"
+EMAIL = "email"
+
+
+@dataclass(frozen=True)
+class Proof:
+    """An id token whose signature and claims were checked. ``refresh`` gets the next one, where the issuer gave it."""
+
+    token: Secret
+    claims: Mapping[str, Any] = field(repr=False)
+    refresh: Secret | None = None
+
+    @property
+    def until(self) -> float:
+        """Expiry as a Unix timestamp."""
+        return float(self.claims["exp"])
+
+    @property
+    def groups(self) -> tuple[str, ...]:
+        """The user's groups. Some issuers send a single group as a string."""
+        said = self.claims.get(GROUPS) or ()
+        return (said,) if isinstance(said, str) else tuple(str(group) for group in said)
+
+    def login(self, claim: str) -> str:
+        """Return the login name. Raises Forbidden if the claim is missing or unverified."""
+        name = self.claims.get(claim)
+        if not isinstance(name, str) or not name:
+            raise Forbidden(f"your token has no {claim} claim. To fix: configure another scope or claim", code=403)
+        if claim == EMAIL and self.claims.get("email_verified") is False:
+            raise Forbidden("the issuer has not verified your email address", code=403)
+        return name
 
 
 @dataclass(frozen=True)

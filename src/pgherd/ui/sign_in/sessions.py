@@ -7,8 +7,8 @@ import secrets
 import time
 from dataclasses import dataclass, field
 
-from pgherd.ui.people import Person
-from pgherd.ui.sign_in.proof import Proof
+from pgherd.ui.permissions import Person
+from pgherd.ui.sign_in.issuer import Proof
 
 LONGEST = 12 * 3600.0
 """Maximum session length in seconds, regardless of token renewals."""

@@ -24,9 +24,8 @@ from pgherd.facts.key import Key
 from pgherd.http_get import http_get
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Resource
-from pgherd.ui.herd import Row
-from pgherd.ui.pages.failure import failure
-from pgherd.ui.visit import Visit
+from pgherd.ui.fleet import Row
+from pgherd.ui.page_request import Visit, failure
 from pgherd.zalando.ui_api.settings import teams, ui_configuration
 from pgherd.zalando.ui_api.summaries import base_backup, summary
 from pgherd.zalando.ui_api.updates import check_name, patch_of

@@ -19,10 +19,10 @@ from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.change_preview import Draft, changes, compared, editable, read
-from pgherd.ui.foretold import foretold, promise
+from pgherd.ui.forecast_view import foretold, promise
 from pgherd.ui.form_fields import groups_of, submitted
-from pgherd.ui.rebasing import Rebased, rebase
-from pgherd.ui.visit import Page, Visit, address, go_to
+from pgherd.ui.merge import Rebased, rebase
+from pgherd.ui.page_request import Page, Visit, address, go_to
 
 NEW = "/new"
 

@@ -14,8 +14,8 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.ui.foretold import foretold
-from pgherd.ui.visit import Page, Visit, address, go_to
+from pgherd.ui.forecast_view import foretold
+from pgherd.ui.page_request import Page, Visit, address, go_to
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.election import Election
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
-from pgherd.server.listening import Binding, listen, reachable
+from pgherd.server.listener import Binding, listen, reachable
 from pgherd.server.pages import Pages
 from pgherd.zalando.http_api.api import Leadership, ReferenceApi
 from pgherd.zalando.http_api.clusters import Clusters

@@ -14,7 +14,7 @@ from aiohttp.web_response import Response
 
 from kubeservers import free_port
 from pgherd.errors import PgherdError
-from pgherd.server.listening import Binding, listen, parse_binding, reachable, usual_binding
+from pgherd.server.listener import Binding, listen, parse_binding, reachable, usual_binding
 from server.conftest import World, until
 
 

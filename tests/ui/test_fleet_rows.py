@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.ui.herd import Row, by_team, matters, row, search
+from pgherd.ui.fleet import Row, by_team, matters, row, search
 
 
 def cluster(

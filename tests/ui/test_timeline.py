@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.ui.clock import Clock
-from pgherd.ui.time_line import time_line
+from pgherd.ui.timeline import time_line
 
 NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 

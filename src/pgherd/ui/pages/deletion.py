@@ -10,7 +10,7 @@ from pgherd.errors import PgherdError
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import deletion_preview
-from pgherd.ui.visit import Page, Visit, go_to
+from pgherd.ui.page_request import Page, Visit, go_to
 
 
 async def delete(visit: Visit) -> Page:

@@ -5,7 +5,8 @@ Pages reach the API server only through :attr:`Visit.kube`, which has the user's
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import time
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
@@ -13,15 +14,34 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
-from pgherd.client.recovery.archive import ArchiveContent
+from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.session import Session
+from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.client import Kube
-from pgherd.ui.archives import Archives
 from pgherd.ui.changes import Changes
 from pgherd.ui.clock import COOKIE, Clock, clock_of
-from pgherd.ui.herd import Row
-from pgherd.ui.people import RIGHTS, SEE, Offers, Permissions, Person
+from pgherd.ui.fleet import Row
+from pgherd.ui.permissions import RIGHTS, SEE, Offers, Permissions, Person
+
+FRESH = 60.0
+"""Seconds to cache a listing. Each one runs a program in a pod."""
+
+
+class Archives:
+    """Recent listings by user and cluster."""
+
+    def __init__(self) -> None:
+        self._answers: dict[tuple[Hashable, str, str], tuple[float, ArchiveContent]] = {}
+
+    async def content(self, person: Hashable, session: Session, cluster: str) -> ArchiveContent:
+        """Raises PgherdError when the archive cannot be read."""
+        now = time.monotonic()
+        self._answers = {place: entry for place, entry in self._answers.items() if entry[0] > now - FRESH}
+        place = (person, session.namespace, cluster)
+        if place not in self._answers:
+            self._answers[place] = (now, await archive_content(session, cluster))
+        return self._answers[place][1]
 
 
 @dataclass(frozen=True)
@@ -143,3 +163,10 @@ def address(key: Key, below: str = "") -> str:
 def go_to(path: str) -> Page:
     """Redirect after a change."""
     return Page("", {}, to=path)
+
+
+def failure(error: PgherdError) -> Page:
+    """Build the error page. It keeps the API server's 403 and 404; other errors become 502."""
+    faults = error.faults if isinstance(error, ManifestError) else ()
+    status = 404 if isinstance(error, NotFound) else 403 if isinstance(error, Forbidden) else 502
+    return Page("failure.html", {"error": error, "faults": faults}, status=status)

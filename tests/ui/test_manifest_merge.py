@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.ui.rebasing import rebase
+from pgherd.ui.merge import rebase
 
 BEGUN = {"users": {"foo": []}, "numberOfInstances": 2, "postgresql": {"version": "17", "parameters": {"jit": "off"}}}
 

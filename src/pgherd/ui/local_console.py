@@ -13,8 +13,8 @@ from pgherd.kube.identity import Identity
 from pgherd.ui.access import Access, OwnBrowser
 from pgherd.ui.application import application
 from pgherd.ui.links import LENGTH, Links, lasting_session
-from pgherd.ui.people import Person
-from pgherd.ui.serving import run
+from pgherd.ui.permissions import Person
+from pgherd.ui.web_server import run
 
 
 def serve(options: argparse.Namespace, listener: socket.socket, links: Callable[[], Links]) -> None:
