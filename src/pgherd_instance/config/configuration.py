@@ -8,7 +8,7 @@ All functions are pure. The values are Spilo's, except where those would stop a 
 * A user's ``pg_hba`` gets the lines that the cluster itself needs (``defaults``).
 * The ``kubernetes`` section contains only documented keys (``dcs``).
 * The watchdog's safety margin is 3 seconds instead of 5, which gives a slow Patroni more time.
-* If cloning fails, the bootstrap fails instead of creating an empty cluster (1.25, 10).
+* If cloning fails, the bootstrap fails instead of creating an empty cluster.
 * From 17.11 and 18.5 on, a server that archives also summarizes its WAL (``archive_settings``).
 """
 

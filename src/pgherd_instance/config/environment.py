@@ -1,7 +1,7 @@
 """Parses the environment variables of the Spilo contract (spec instance 1.4, 1.24).
 
 Parsing is pure, and every error names the variable and the fix. A boolean is off for ``false``, ``0``, ``no``, ``off``
-(case-insensitive) and the empty string, and on for anything else. Spilo treats ``"false"`` as on (1.25, 9). Passwords
+(case-insensitive) and the empty string, and on for anything else. Spilo treats ``"false"`` as on. Passwords
 are kept out of ``repr``.
 """
 
@@ -241,7 +241,7 @@ def _labels(variables: Mapping[str, str], name: str, default: Mapping[str, str])
     return labels
 
 
-# Documented keys of Patroni's ``kubernetes`` section that are copied when their variable is set (1.25, 13).
+# Documented keys of Patroni's ``kubernetes`` section that are copied when their variable is set.
 COPIED = ("follower_label_value", "tmp_role_label", "cacert", "retriable_http_codes")
 
 

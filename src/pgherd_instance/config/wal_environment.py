@@ -4,13 +4,13 @@ A pod has up to three archives: its own (variables without a prefix), the source
 of a standby cluster (``STANDBY_``). Patroni and PostgreSQL must not see these variables, so each archive gets a
 directory with one file per variable. ``WALE_…`` applies unless the matching ``WALG_…`` is set.
 
-Differences from Spilo, with their numbers in spec instance 1.25:
+Differences from Spilo:
 
-* All variables of a store are passed on, not just a selection (11).
+* All variables of a store are passed on, not just a selection.
 * An archive in the cluster's own bucket needs no separate credentials, so a clone needs only a name.
-* A custom endpoint disables S3 server-side encryption unless it is requested (2).
-* An explicit addressing style takes precedence (12).
-* The operator can set the Azure container (4).
+* A custom endpoint disables S3 server-side encryption unless it is requested.
+* An explicit addressing style takes precedence.
+* The operator can set the Azure container.
 """
 
 from __future__ import annotations
