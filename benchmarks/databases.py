@@ -98,7 +98,7 @@ async def run(server: Server, databases: int) -> None:
     reader = Databases()
 
     async def look() -> Cluster:
-        catalogs = await reader.look(cluster.observed, cluster.context, [address])
+        catalogs = await reader.observe(cluster.observed, cluster.context, [address])
         return replace(cluster, observed=replace(cluster.observed, catalogs=catalogs))
 
     async def plan(seen: Cluster) -> list[SqlStep]:

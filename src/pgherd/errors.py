@@ -17,7 +17,7 @@
     ├── PatroniError                Patroni answered, and the answer was a refusal
     ├── DatabaseError               PostgreSQL refused a statement or a login
     ├── CloudError                  a cloud provider's API refused, or cannot be asked
-    ├── Fenced                      leadership is not certain any more; nothing may be written
+    ├── Fenced                      leadership is no longer certain; nothing may be written
     └── LocalError                  the embedded default: port taken, library missing, disk full
 
 No message holds a secret. A message names the object and, where there is one, the cure.

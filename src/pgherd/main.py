@@ -64,12 +64,12 @@ LAST_EVENTS = 5.0
 
 @dataclass(frozen=True)
 class Options:
-    """How this process was started. ``environment`` is the reference's (spec api 3.9).
+    """How this process was started. ``environment`` is the Zalando operator's (spec api 3.9).
 
     ``qps`` and ``burst`` limit the requests to the API server (spec api 3.8, with higher defaults). ``listen`` is
     where probes and metrics are served, see :func:`parse_binding`; empty leaves that to :func:`usual_binding`.
     ``silence``: seconds without a sign of life from the API server after which ``/healthz`` fails.
-    ``flags``: names of the reference's switches that are on (:mod:`pgherd.api.configuration.startup`).
+    ``flags``: names of the Zalando operator's switches that are on (:mod:`pgherd.api.configuration.startup`).
     """
 
     kubeconfig: str | None = None
@@ -119,21 +119,23 @@ async def _operate(kube: Kube, options: Options) -> None:
         named = NamedObjectsReader(kube, namespace, in_pod=kube.connection.credentials.in_pod, caches=caches)
         teams = TeamsReader(kube, http, namespace)
         observer = Observer(caches, http, Surroundings(kube), named, kube.learned, teams=teams)
-        mine = owned_by(controller_id)
+        is_managed = owned_by(controller_id)
         live = LiveConfiguration(source, config)
-        controller = replace(assemble(observer, Clients(writing, http), recorder, config, mine), configuration=live)
+        controller = replace(
+            assemble(observer, Clients(writing, http), recorder, config, is_managed), configuration=live
+        )
         scope = Scope(_namespaces(environment, config, namespace), children_label=caches.label)
         served = Served(kube, controller, live, election, _start(options, source, patience))
         async with asyncio.TaskGroup() as group:
             following = (
                 group.create_task(caches.run(kube, controller.on_change, scope)),
-                group.create_task(live.follow(kube, controller.look_at_all)),
+                group.create_task(live.follow(kube, controller.resync_all)),
                 group.create_task(served.run(_binding(kube, options, config), options.silence)),
                 group.create_task(_admit(kube, election, live, environment)),
             )
             writes = bool(config.enable_crd_registration)
             following_definitions = partial(
-                registration.follow, kube, definitions, patience, controller.look_at_all, writes=writes
+                registration.follow, kube, definitions, patience, controller.resync_all, writes=writes
             )
             await election.run(lambda: _lead(controller, recorder, live, following_definitions))
             for task in following:
@@ -174,7 +176,7 @@ def assemble(
     clients: Clients,
     recorder: Recorder,
     config: OperatorConfiguration,
-    mine: Callable[[PostgresqlResource], bool],
+    is_managed: Callable[[PostgresqlResource], bool],
     queue: Queue[Key] | None = None,
 ) -> Controller:
     """Build the controller and its components."""
@@ -187,8 +189,8 @@ def assemble(
         historian=Historian(clients.kube, observer.caches, WritePauses(observer.caches)),
         queue=keys,
         configuration=lambda: config,
-        mine=mine,
-        rollout=Rollout(clients.kube, observer.caches, keys, mine),
+        is_managed=is_managed,
+        rollout=Rollout(clients.kube, observer.caches, keys, is_managed),
     )
 
 
@@ -208,9 +210,9 @@ async def _lead(
             group.create_task(live.tell(controller.clients.kube, recorder))
             group.create_task(_resync(controller))
             group.create_task(following_definitions())
-            group.create_task(controller.observer.named.follow(controller.look_at_all))
+            group.create_task(controller.observer.named.follow(controller.resync_all))
             if controller.observer.teams is not None:
-                group.create_task(controller.observer.teams.follow(controller.configuration, controller.look_at_all))
+                group.create_task(controller.observer.teams.follow(controller.configuration, controller.resync_all))
             workers = live.current.workers
             passes = workers * WAITING_PER_WORKER
             group.create_task(work(controller.queue, controller.reconcile, passes, at_once=workers))
@@ -224,7 +226,7 @@ async def _resync(controller: Controller) -> None:
     """Resync periodically, to catch changes that cause no event. A new period applies after the current one."""
     while True:
         await asyncio.sleep(controller.configuration().resync_period.total_seconds())
-        controller.look_at_all()
+        controller.resync_all()
 
 
 def owned_by(controller_id: str) -> _Ownership:

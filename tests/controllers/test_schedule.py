@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from operation_objects import operation
-from pgherd.controllers.schedule import LISTED, LOOK_AGAIN, OPERATION, SOON, PassEnd, schedule
+from pgherd.controllers.schedule import LISTED, OPERATION, SOON, UNHEALTHY_INTERVAL, PassEnd, schedule
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.queue import LONGEST_BACKOFF, Queue
@@ -45,7 +45,7 @@ async def test_without_a_failure() -> None:
     assert await pause(AT_REST) is None
     assert await pause(AT_REST, changed=True) == SOON
     assert await pause(WAITS) == 10.0
-    assert await pause(SICK) == LOOK_AGAIN
+    assert await pause(SICK) == UNHEALTHY_INTERVAL
     grants = [{"role": "analyst", "database": "shop", "privileges": ["CONNECT"]}]
     assert await pause(AT_REST, grants=grants) == LISTED
 
@@ -69,7 +69,7 @@ async def test_what_fails_for_good_is_tried_later_and_later() -> None:
 async def test_and_does_not_slow_down_the_rest() -> None:
     """Patroni does not tell that a replica has caught up: a rolling update would go on after sixteen minutes."""
     assert await pause(WAITS, REFUSED) == 10.0
-    assert await pause(SICK, REFUSED) == LOOK_AGAIN
+    assert await pause(SICK, REFUSED) == UNHEALTHY_INTERVAL
     assert await pause(WAITS, REFUSED, before=0) == 0.005
 
 

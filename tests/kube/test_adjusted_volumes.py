@@ -28,7 +28,7 @@ class Aws:
     allowed: int = 4
     asked: list[dict[str, int | str]] = field(default_factory=list)
 
-    def look(self, volume: str) -> EbsVolume:
+    def describe(self, volume: str) -> EbsVolume:
         return self.volume
 
     def modify(self, volume: str, changes: Mapping[str, int | str]) -> None:

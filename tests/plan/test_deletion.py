@@ -15,7 +15,7 @@ from operation_objects import operation
 from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.plan.steps import Delete
-from pgherd.planning.passes import is_going, plan_tear_down
+from pgherd.planning.passes import is_deleting, plan_tear_down
 from plan.worlds import LEADER, NOW, REPLICA, TERMINATING, deleted, effects, lines, observed
 
 CLAIMS = [
@@ -220,7 +220,7 @@ def test_a_foreign_finalizer_is_awaited() -> None:
     """Foreground deletion, or another controller: nothing is made and nothing is removed until the resource is gone."""
     going = deleted() | {"finalizers": ["foregroundDeletion"]}
     seen = world(**going)
-    assert is_going(seen)
+    assert is_deleting(seen)
     assert deletion(seen) == []
     assert deletion(seen, gone=True) == ["delete StatefulSet/acid-demo", WAY_OUT.format(1)]
 

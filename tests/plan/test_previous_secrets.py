@@ -14,7 +14,7 @@ from pgherd.facts import fingerprint
 from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, STATEFUL_SETS
-from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, former_names
+from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from plan.worlds import KEY, LEADER, decoded, observed
 
 TEMPLATE = "{}.{}.credentials.postgresql.acid.zalan.do"
@@ -43,9 +43,9 @@ def test_the_pod_template_tells_the_former_names() -> None:
     caches, statefulset = Caches(), observed([LEADER]).statefulset
     assert statefulset is not None
     caches.store(STATEFUL_SETS).put(statefulset)
-    found = former_names(caches, KEY, context(users={"web_site": []}))
+    found = previous_names(caches, KEY, context(users={"web_site": []}))
     assert set(found) == {TEMPLATE.format(role, KEY.name) for role in ("postgres", "standby", "web-site")}
-    assert former_names(Caches(), KEY, context()) == ()
+    assert previous_names(Caches(), KEY, context()) == ()
 
 
 def test_secrets_in_other_namespaces() -> None:

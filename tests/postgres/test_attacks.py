@@ -299,7 +299,7 @@ async def ours(server: Server, names: Names, options: Mapping[str, Any]) -> None
     context = replace(cluster.context, declared=declared)
     done: list[SqlStep] = []
     for _ in range(PASSES):
-        catalogs = await Databases().look(cluster.observed, context, [server.address()])
+        catalogs = await Databases().observe(cluster.observed, context, [server.address()])
         seen = replace(cluster, context=context, observed=replace(cluster.observed, catalogs=catalogs))
         items = [item for concern in CONCERNS if concern.name in IN_DATABASES for item in concern.plan(Pass.of(seen))]
         steps = [item for item in items if isinstance(item, SqlStep) and item not in done]

@@ -15,7 +15,7 @@ from pgherd.facts.contents import Contents, LookupFacts
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
-from pgherd.observe.databases import BELIEVED, LISTED, Databases
+from pgherd.observe.databases import CACHE_TTL, LISTED, Databases
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import CreateRole, InstallLookup
 from pgherd.plan.planner import plan_cluster
@@ -39,7 +39,7 @@ async def others(conn: Connection) -> AsyncIterator[None]:
 
 
 async def look(databases: Databases, seen: Cluster, server: Server) -> Catalogs | Unknown:
-    return await databases.look(seen.observed, seen.context, [server.address()])
+    return await databases.observe(seen.observed, seen.context, [server.address()])
 
 
 async def test_databases_are_entered_only_where_something_is_wanted_there(server: Server, others: None) -> None:
@@ -62,16 +62,16 @@ async def test_a_new_wish_is_looked_up_although_everything_was_as_wanted(server:
 async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
     """However long ago the last look was. Privileges of a list are believed for a minute, others for half an hour."""
     grants = [{"role": "analyst", "database": "shop", "privileges": ["CONNECT"]}]
-    for spec, believed in (({"grants": grants}, LISTED), ({}, BELIEVED)):
+    for spec, believed in (({"grants": grants}, LISTED), ({}, CACHE_TTL)):
         databases = Databases()
         before = make_cluster([LEADER], spec=spec)
         wrote = make_cluster([LEADER.but(position=1001)], spec=spec)
         databases.settle(before.observed, before.context)
         await asyncio.sleep(believed - 1)
-        assert await databases.look(wrote.observed, wrote.context, [NOBODY]) is NOT_ASKED
+        assert await databases.observe(wrote.observed, wrote.context, [NOBODY]) is NOT_ASKED
         await asyncio.sleep(2)
-        assert isinstance(await databases.look(wrote.observed, wrote.context, [NOBODY]), Unknown)
-        assert await databases.look(before.observed, before.context, [NOBODY]) is NOT_ASKED
+        assert isinstance(await databases.observe(wrote.observed, wrote.context, [NOBODY]), Unknown)
+        assert await databases.observe(before.observed, before.context, [NOBODY]) is NOT_ASKED
 
 
 async def test_a_look_during_a_promotion_is_not_believed() -> None:

@@ -136,11 +136,11 @@ def test_until_when_a_cluster_can_be_recovered(archive: Any, expected: float | s
 def test_what_the_catalogues_said_counts_until_they_are_read_again() -> None:
     counters, seen = PassCounters(), make_cluster([LEADER]).observed
     ends = replace(seen.named, certificate_ends=5.0)
-    counters.look(replace(seen, catalogs=Catalogs(180000, transaction_id_age=1000), named=ends))
+    counters.observe(replace(seen, catalogs=Catalogs(180000, transaction_id_age=1000), named=ends))
     assert counters.found[seen.key] == (1000, 5.0)
-    counters.look(replace(seen, catalogs=NOT_ASKED))
+    counters.observe(replace(seen, catalogs=NOT_ASKED))
     assert counters.found[seen.key] == (1000, None)
-    counters.look(make_cluster([STANDBY_LEADER]).observed)
+    counters.observe(make_cluster([STANDBY_LEADER]).observed)
     assert counters.found[seen.key] == (None, None)
 
 

@@ -24,9 +24,9 @@ def test_what_is_written_can_be_typed_again() -> None:
 def test_the_hour_that_comes_twice_is_told_apart() -> None:
     first, second = BACK - timedelta(minutes=30), BACK + timedelta(minutes=30)
     assert BERLIN.written(first)[:19] == BERLIN.written(second)[:19] == "2026-10-25 02:30:00"
-    assert BERLIN.comes_twice(first)
-    assert BERLIN.comes_twice(second)
-    assert not BERLIN.comes_twice(BACK + timedelta(hours=2))
+    assert BERLIN.is_ambiguous(first)
+    assert BERLIN.is_ambiguous(second)
+    assert not BERLIN.is_ambiguous(BACK + timedelta(hours=2))
 
 
 def test_zones_have_the_names_that_browsers_send() -> None:

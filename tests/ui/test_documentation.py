@@ -14,7 +14,7 @@ BOOK = documentation()
 
 
 def test_every_link_leads_to_a_page_and_a_heading() -> None:
-    paths = [str(file.relative_to(BOOK.folder).with_suffix("")) for file in BOOK.folder.rglob("*.md")]
+    paths = [str(file.relative_to(BOOK.directory).with_suffix("")) for file in BOOK.directory.rglob("*.md")]
     bodies = {path: str(BOOK.page(path).body) for path in paths}
     assert len(bodies) > 40
     for path, body in bodies.items():
@@ -22,7 +22,7 @@ def test_every_link_leads_to_a_page_and_a_heading() -> None:
             assert place in bodies, (path, place)
             assert not fragment or f'id="{fragment}"' in bodies[place], (path, place, fragment)
         for file in re.findall(r'"/static/docs/([^"]+)"', body):
-            assert (BOOK.folder / file).is_file(), (path, file)
+            assert (BOOK.directory / file).is_file(), (path, file)
         assert not re.search(r'href="(?!https?:|/docs/|/static/docs/|#|mailto:)', body), path
 
 

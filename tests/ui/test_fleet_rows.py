@@ -46,16 +46,16 @@ ROWS = [
 ]
 
 
-def told(rows: list[Row], *, needing: bool) -> list[str]:
-    return [f"{len(it.rows)} {it.health.word}: {it.sentence}" for it in matters(rows, needing_somebody=needing)]
+def summaries(rows: list[Row], *, needing: bool) -> list[str]:
+    return [f"{len(it.rows)} {it.health.word}: {it.sentence}" for it in matters(rows, needing_attention=needing)]
 
 
 def test_one_cause_is_one_line_and_what_pgherd_does_itself_stands_apart() -> None:
-    assert told(ROWS, needing=True) == [
+    assert summaries(ROWS, needing=True) == [
         "1 failed: nobody takes writes",
         "2 degraded: spec.volume.size: is required",
     ]
-    assert told(ROWS, needing=False) == [
+    assert summaries(ROWS, needing=False) == [
         "1 degraded: limps-1 does not follow",
         "1 changing: not yet reconciled by an operator",
         "1 changing: nobody takes writes",
@@ -103,7 +103,7 @@ WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Su
 )
 def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], expected: tuple[str, bool]) -> None:
     found = row(cluster("x", **{**HEALTHY, **condition}))
-    assert (found.health.word, found.needs_somebody) == expected
+    assert (found.health.word, found.needs_attention) == expected
 
 
 @pytest.mark.parametrize(
@@ -115,11 +115,11 @@ def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], e
 )
 def test_a_new_cluster_that_cannot_start_needs_somebody(why: str) -> None:
     found = row(cluster("x", Ready=("False", "NoPrimary", why), Progressing=("True", "Creating", "")))
-    assert (found.health.word, found.needs_somebody) == ("degraded", True)
+    assert (found.health.word, found.needs_attention) == ("degraded", True)
 
 
 def test_a_hibernated_cluster_is_as_wanted() -> None:
     sleeping = row(cluster("asleep", Ready=("False", "Hibernated", "the cluster sleeps")))
-    assert not matters([sleeping], needing_somebody=False)
+    assert not matters([sleeping], needing_attention=False)
     assert not search([sleeping], "status:not-ok")
     assert search([sleeping], "status:hibernated")

@@ -22,7 +22,7 @@ TOKEN = "of-ann"
 
 @pytest.fixture
 async def identities(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Identities]:
-    """Asked is a server that serves only the version of the parameter."""
+    """Handler is a server that serves only the version of the parameter."""
 
     async def review(asked: web.Request) -> web.Response:
         if asked.headers["Authorization"] != f"Bearer {TOKEN}":

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.ui.clock import Clock
-from pgherd.ui.timeline import time_line
+from pgherd.ui.timeline import timeline
 
 NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 
@@ -14,7 +14,7 @@ NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 def test_times_at_both_ends_stay_inside() -> None:
     """A text in the middle of its place would reach over the edge."""
     window = Window(NOW - timedelta(minutes=45, seconds=30), NOW)
-    line = time_line(ArchiveContent([], [window]), [window], None, Clock(NOW, "UTC"))
+    line = timeline(ArchiveContent([], [window]), [window], None, Clock(NOW, "UTC"))
     assert line is not None
     assert [(tick.label, tick.edge) for tick in line.of("tick")] == [
         ("11:15", "first"),

@@ -30,7 +30,7 @@ async def make_certificate(kube: Kube, step: MakeCertificate) -> None:
     try:
         await kube.apply(SECRETS, manifest, absent=not step.exists)
     except Conflict:
-        raise _of_somebody(SECRETS.of(manifest)) from None
+        raise _foreign_secret(SECRETS.of(manifest)) from None
 
 
 async def _authority(kube: Kube, manifest: Manifest) -> Pair:
@@ -46,11 +46,11 @@ async def _authority(kube: Kube, manifest: Manifest) -> Pair:
             return made
     chain, key = known.data.get(CHAIN), known.data.get(KEY)
     if not (chain and key):
-        raise _of_somebody(ref)
+        raise _foreign_secret(ref)
     return Pair(chain.reveal(), key)
 
 
-def _of_somebody(ref: Ref[SecretObject]) -> Conflict:
+def _foreign_secret(ref: Ref[SecretObject]) -> Conflict:
     return Conflict(
         f"{ref} exists and is not a certificate issued by pgherd; delete it, or set your own in spec.tls",
         code=409,

@@ -38,10 +38,10 @@ class SqlRun:
             undone += await self._run_inside(database, inside)
         self.missing.update(item.step.creates for item in undone if isinstance(item.step, SqlStep))
         missed = {id(item.step) for item in undone}
-        self._log_in_anew(step for step in steps if id(step) not in missed)
+        self._update_password(step for step in steps if id(step) not in missed)
         return tuple(undone)
 
-    def _log_in_anew(self, done: Iterable[SqlStep]) -> None:
+    def _update_password(self, done: Iterable[SqlStep]) -> None:
         """Once the superuser's own password was changed, the next connection needs the new one."""
         for step in done:
             database = self.target.database

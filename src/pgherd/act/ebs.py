@@ -45,9 +45,9 @@ class Ebs:
 
     region: str
 
-    def look(self, volume: str) -> EbsVolume:
+    def describe(self, volume: str) -> EbsVolume:
         """Return the volume's properties and modification state."""
-        with _told_by(volume):
+        with _translate_errors(volume):
             client = _client(self.region)
             [present] = client.describe_volumes(VolumeIds=[volume])["Volumes"]
             changes = _changes(client, volume)
@@ -63,7 +63,7 @@ class Ebs:
 
     def modify(self, volume: str, changes: Mapping[str, int | str]) -> None:
         """Request ``changes`` to Size, VolumeType, Iops or Throughput. May also raise NotYet."""
-        with _told_by(volume):
+        with _translate_errors(volume):
             _client(self.region).modify_volume(VolumeId=volume, **changes)
 
 
@@ -82,7 +82,7 @@ def _client(region: str) -> Any:
 
 
 @contextmanager
-def _told_by(volume: str) -> Iterator[None]:
+def _translate_errors(volume: str) -> Iterator[None]:
     """Convert boto3 errors to a CloudError that names the volume."""
     try:
         yield

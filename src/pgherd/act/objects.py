@@ -50,11 +50,11 @@ async def apply(kube: Kube, step: Apply) -> None:
     except Forbidden:
         if manifest["kind"] not in REPLACED:
             raise
-        await _write_whole(kube, step, anew=True)
+        await _write_whole(kube, step, recreate=True)
     except Overloaded as refusal:
         if UNDECLARED not in str(refusal):
             raise
-        await _write_whole(kube, step, anew=False)
+        await _write_whole(kube, step, recreate=False)
 
 
 async def _create_shared(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
@@ -77,14 +77,14 @@ async def _apply_new(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
         await kube.apply(ref.resource, manifest)
 
 
-async def _write_whole(kube: Kube, step: Apply, *, anew: bool) -> None:
+async def _write_whole(kube: Kube, step: Apply, *, recreate: bool) -> None:
     """Write without server-side apply: create the object, or recreate or merge the existing one."""
     manifest = step.manifest
     ref = resource_of(manifest["kind"]).of(manifest)
     current = await kube.find(ref)
     if not step.exists:
         _refuse_others(current, manifest)
-    if current is not None and not anew:
+    if current is not None and not recreate:
         await kube.patch(ref, stamped(manifest))
         return
     if current is not None:

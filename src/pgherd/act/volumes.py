@@ -34,7 +34,7 @@ esac
 class Volumes(Protocol):
     """The interface of a volume provider. Both calls block and raise CloudError."""
 
-    def look(self, volume: str) -> EbsVolume: ...
+    def describe(self, volume: str) -> EbsVolume: ...
 
     def modify(self, volume: str, changes: Mapping[str, int | str]) -> None: ...
 
@@ -42,14 +42,14 @@ class Volumes(Protocol):
 async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
     """Start or finish the modification. Raises CloudError if the volume is not on EBS or AWS refuses."""
     volume = await _volume(kube, step.volume)
-    present = await asyncio.to_thread(provider.look, volume.ebs_id)
+    present = await asyncio.to_thread(provider.describe, volume.ebs_id)
     later = present.is_optimizing
     if (changes := differences(step.wish, present)) and not (present.is_changing or later):
         try:
             await asyncio.to_thread(provider.modify, volume.ebs_id, changes)
         except NotYet:
             later = True
-        present = await asyncio.to_thread(provider.look, volume.ebs_id)
+        present = await asyncio.to_thread(provider.describe, volume.ebs_id)
     if present.is_changing or differences(step.wish, present):
         asked = datetime.now(UTC).isoformat(timespec="seconds")
         marks: dict[str, str | None] = {ASKED: f"{asked} {LATER}" if later else asked}

@@ -62,11 +62,11 @@ def stored(secret: SecretObject) -> Certificate | None:
     return Certificate(chain, data[KEY], authorities, annotations.get(RENEW_AFTER, ""), annotations.get(HOSTS, ""))
 
 
-async def make(hosts: Sequence[str], former: Certificate | None = None) -> Certificate:
+async def make(hosts: Sequence[str], previous: Certificate | None = None) -> Certificate:
     """A new pair for these names or addresses. Raises LocalError when ``openssl`` is missing or fails."""
     extensions = {"basicConstraints": "critical,CA:TRUE", **server_extensions(hosts)}
     pair = await make_pair("pgherd webhook", extensions, VALID)
-    authorities = pair.certificate + (former.chain if former is not None else "")
+    authorities = pair.certificate + (previous.chain if previous is not None else "")
     renew_after = (datetime.now(UTC) + RENEWED_AFTER).isoformat(timespec="seconds")
     return Certificate(pair.certificate, pair.key, authorities, renew_after, ",".join(hosts))
 

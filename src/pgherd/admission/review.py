@@ -89,8 +89,8 @@ def _change(new: Mapping[str, Any], old: Mapping[str, Any], config: OperatorConf
         return Verdict()
     subject = subject_of(new, str(new["kind"]))
     found = _check(new, config, created=bool(old))
-    former = _check(old, config, created=True) if old and found.faults else Findings()
-    faults = [fault for fault in found.faults if fault not in former.faults]
+    previous = _check(old, config, created=True) if old and found.faults else Findings()
+    faults = [fault for fault in found.faults if fault not in previous.faults]
     if faults:
         return Verdict(str(ManifestError(subject, faults)), 422, "Invalid")
     return Verdict(warnings=[str(fault) for fault in (*found.faults, *found.skipped, *found.remarks, *found.notes)])

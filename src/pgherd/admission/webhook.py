@@ -33,7 +33,7 @@ logger = logging.getLogger(__name__)
 
 EVERYWHERE = Binding("", 9443)
 """All addresses of the pod, at the port that the chart's Service leads to."""
-LOOK = 60.0
+REFRESH_INTERVAL = 60.0
 """Seconds between checks of the certificate, which another process may renew."""
 LARGEST = 8 * 1024 * 1024
 """Maximum request size in bytes. A request holds the old and the new object, of up to 3 MiB each."""
@@ -102,7 +102,7 @@ class Webhook:
         while True:
             if await self._refresh():
                 certified.set()
-            await asyncio.sleep(LOOK if certified.is_set() else RETRY)
+            await asyncio.sleep(REFRESH_INTERVAL if certified.is_set() else RETRY)
 
     async def _refresh(self) -> bool:
         """Load and register the current certificate. Returns True if one is in use."""

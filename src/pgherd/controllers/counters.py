@@ -57,7 +57,7 @@ class Found(NamedTuple):
 class PassCounters:
     """Counts ``passes`` by result, ``steps`` by kind and outcome, and ``durations`` by bucket.
 
-    ``looked_at_all`` is the Unix time of the last resync, or of the start.
+    ``resynced_at`` is the Unix time of the last resync, or of the start.
     """
 
     def __init__(self) -> None:
@@ -67,7 +67,7 @@ class PassCounters:
         self.seconds = 0.0
         self.last_passes: dict[Key, LastPass] = {}
         self.found: dict[Key, Found] = {}
-        self.looked_at_all = time.time()
+        self.resynced_at = time.time()
 
     def passed(self, result: PassResult, seconds: float) -> None:
         """One pass ended."""
@@ -80,8 +80,8 @@ class PassCounters:
         failures = [failure for failed in outcome.failed.values() for failure in failed]
         self.steps.update((type(step).__name__, "done") for step in outcome.done)
         self.steps.update((type(failure.step).__name__, "failed") for failure in failures)
-        former = self.last_passes.get(plan.cluster)
-        succeeded_at = former.succeeded_at if former is not None else 0.0
+        previous = self.last_passes.get(plan.cluster)
+        succeeded_at = previous.succeeded_at if previous is not None else 0.0
         if not failures:
             succeeded_at = time.time()
         pending = len(plan.effects) - len(outcome.done)
@@ -90,7 +90,7 @@ class PassCounters:
             return PassResult.FAILED
         return PassResult.CHANGED if outcome.done else PassResult.UNCHANGED
 
-    def look(self, observed: Observed) -> None:
+    def observe(self, observed: Observed) -> None:
         """Record observed values. If the catalogs were not read, their last value is kept."""
         catalogs, leader = observed.catalogs, observed.leader
         if isinstance(catalogs, Catalogs):

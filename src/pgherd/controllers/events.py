@@ -1,4 +1,4 @@
-"""Steps → Kubernetes events on the resource, with the reference's types and reasons (spec lifecycle 0.3)."""
+"""Steps → Kubernetes events on the resource, with the Zalando operator's types and reasons (spec lifecycle 0.3)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _CREATED = {
     "CronJob": "CronJob",
     "PodDisruptionBudget": "PodDisruptionBudget",
 }
-"""Kind of a new object → reason of its event. The first three are the reference's."""
+"""Kind of a new object → reason of its event. The first three are the Zalando operator's."""
 
 
 def event_of(step: Step) -> EventMessage | None:

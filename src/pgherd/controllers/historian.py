@@ -17,7 +17,7 @@ from typing import Any
 from pgherd import __version__
 from pgherd.act.outcome import Outcome
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.controllers.report import is_passing
+from pgherd.controllers.report import is_transient
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, ManifestError, NotFound, PgherdError
 from pgherd.facts.config_and_storage import ConfigMap
@@ -35,11 +35,11 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
 from pgherd.plan.steps import Impact
-from pgherd.planning.passes import PlannedPass, is_going
+from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
 
-WISHES = frozenset({Origin.MANIFEST, Origin.CONFIGURATION, Origin.OPERATION})
+FORECAST_ORIGINS = frozenset({Origin.MANIFEST, Origin.CONFIGURATION, Origin.OPERATION})
 """Causes for which a forecast is recorded, to compare with the outcome."""
 PATIENCE = 600.0
 """Seconds until the next attempt after a write was forbidden."""
@@ -76,7 +76,7 @@ class Historian:
         """Write down what the plan is about to do, or that it has nothing left to do. Raises only Fenced."""
         observed = planned.observed
         resource = observed.resource
-        if resource is None or is_going(observed):
+        if resource is None or is_deleting(observed):
             self.forget(observed.key)
             return
         state = _AtRest(resource.metadata.generation, _timelines(observed))
@@ -87,10 +87,10 @@ class Historian:
         if planned.context is None or (quiet and not unwritten):
             return
         moment = Moment(datetime.now(UTC), self.leading_since)
-        former = self._record(observed.key)
+        previous = self._record(observed.key)
         if observed.key not in self._records:
-            former = recording.rested(former, resource.reconciled_since(), moment)
-        record = note_failovers(former, read_changes(state.timelines), moment.now) if state.timelines else former
+            previous = recording.rested(previous, resource.reconciled_since(), moment)
+        record = note_failovers(previous, read_changes(state.timelines), moment.now) if state.timelines else previous
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
             record = await self._undertake(planned, config, record, first=first)
@@ -98,22 +98,24 @@ class Historian:
             record = recording.rest(record, map(str, planned.plan.blocked), moment)
             self._at_rest[observed.key] = state
         record = self.pauses.follow(planned, record)
-        if unwritten or _is_worth_writing(former, record):
+        if unwritten or _is_worth_writing(previous, record):
             await self._write(resource, record, config)
-        elif record != former:
+        elif record != previous:
             self._records[observed.key] = record
 
     async def end(self, planned: PlannedPass, outcome: Outcome, config: OperatorConfiguration) -> None:
         """Write down what failed. Raises only Fenced."""
         resource, key = planned.observed.resource, planned.observed.key
         failures = [failure for failures in outcome.failed.values() for failure in failures]
-        if resource is None or is_going(planned.observed) or not failures:
+        if resource is None or is_deleting(planned.observed) or not failures:
             return
-        former = self._record(key)
-        record = recording.fail(former, {recording.identity(failure.step): str(failure.error) for failure in failures})
-        if record == former:
+        previous = self._record(key)
+        record = recording.fail(
+            previous, {recording.identity(failure.step): str(failure.error) for failure in failures}
+        )
+        if record == previous:
             return
-        if all(is_passing(failure.error) for failure in failures):
+        if all(is_transient(failure.error) for failure in failures):
             self._records[key] = record
         else:
             await self._write(resource, record, config)
@@ -147,8 +149,8 @@ class Historian:
             news = replace(news, writer=await self._writer(resource))
         reasons = causes.causes_of(record, resource, planned.plan, news)
         begun = recording.begin(causes.handled(record, resource, news.settings), planned.plan, reasons, moment)
-        if begun.number > record.number and {cause.origin for cause in reasons} & WISHES:
-            return recording.add_forecast(begun, _foretold(planned.observed, config, moment.now))
+        if begun.number > record.number and {cause.origin for cause in reasons} & FORECAST_ORIGINS:
+            return recording.add_forecast(begun, _forecast_impact(planned.observed, config, moment.now))
         return begun
 
     def _settings_of(self, config: OperatorConfiguration) -> Mapping[str, Any]:
@@ -226,7 +228,7 @@ def _timelines(observed: Observed) -> str:
     return ""
 
 
-def _foretold(observed: Observed, config: OperatorConfiguration, now: datetime) -> Sequence[str]:
+def _forecast_impact(observed: Observed, config: OperatorConfiguration, now: datetime) -> Sequence[str]:
     """Forecast the steps of the whole change that have client impact."""
     try:
         ahead = forecast(observed, config, now)
@@ -236,12 +238,12 @@ def _foretold(observed: Observed, config: OperatorConfiguration, now: datetime) 
     return [item.step.describe() for item in ahead.steps if item.step.impact not in quiet]
 
 
-def _is_worth_writing(former: Ledger, record: Ledger) -> bool:
+def _is_worth_writing(previous: Ledger, record: Ledger) -> bool:
     """True for new steps and causes. The end of steps without client impact can wait for the next change."""
-    if record == former:
+    if record == previous:
         return False
-    before, after = former.entries[-1:], record.entries[-1:]
-    if record.number != former.number or not before:
+    before, after = previous.entries[-1:], record.entries[-1:]
+    if record.number != previous.number or not before:
         return True
     going_on = {step.identity: step for step in before[0].steps if not step.ended}
     begun = any(step.identity not in going_on for step in after[0].steps if not step.ended)

@@ -49,11 +49,11 @@ class ConfigurationVerdict:
 
 
 def keeping(
-    config: OperatorConfiguration, former: OperatorConfiguration, paths: Sequence[str]
+    config: OperatorConfiguration, previous: OperatorConfiguration, paths: Sequence[str]
 ) -> OperatorConfiguration:
-    """The configuration with the former values of some options."""
+    """The configuration with the previous values of some options."""
     for path in paths:
-        option, value = all_options()[path], value_of(former, path)
+        option, value = all_options()[path], value_of(previous, path)
         if option.section:
             section = getattr(config, option.section).model_copy(update={option.key: value})
             config = config.model_copy(update={option.section: section})
@@ -73,7 +73,7 @@ class LiveConfiguration:
         self._overrides = source.overrides
         self._store = Store(self._ref.resource, "") if self._ref is not None else None
         self._seen: tuple[str, Mapping[str, Any]] | None = None
-        self._untold: list[tuple[str, str, str]] = []
+        self._pending_events: list[tuple[str, str, str]] = []
         self._remarked: set[str] = set()
         self._news = asyncio.Event()
 
@@ -127,8 +127,8 @@ class LiveConfiguration:
         self._seen = version
         try:
             config = read_configuration(view, self._overrides)
-            former = unusable_options(self.current)
-            if new := [fault for fault in unusable_options(config) if fault not in former]:
+            previous = unusable_options(self.current)
+            if new := [fault for fault in unusable_options(config) if fault not in previous]:
                 raise ManifestError(str(self._ref), new)
         except ManifestError as error:
             self._refuse(error)
@@ -141,7 +141,7 @@ class LiveConfiguration:
         message = f"rejected, the last valid configuration stays in effect: {faults}"
         self.verdict = ConfigurationVerdict(False, Reason.INVALID, message)
         logger.error("%s: %s", self._ref, message)
-        self._untold.append((WARNING, "ConfigurationInvalid", message))
+        self._pending_events.append((WARNING, "ConfigurationInvalid", message))
 
     def _take(self, config: OperatorConfiguration, content: Mapping[str, Any], wake: Callable[[], object]) -> None:
         later = [path for path in differing(self.current, config) if path in AT_START]
@@ -159,15 +159,15 @@ class LiveConfiguration:
         if changed:
             message = f"options that changed: {', '.join(changed)}"
             logger.info("%s: %s; reconciling all clusters", self._ref, message)
-            self._untold.append((NORMAL, "ConfigurationChanged", message))
+            self._pending_events.append((NORMAL, "ConfigurationChanged", message))
             wake()
         if later:
             message = f"restart the operator to apply {', '.join(later)}"
-            self._untold.append((WARNING, "RestartNeeded", message))
+            self._pending_events.append((WARNING, "RestartNeeded", message))
 
     def _record(self, recorder: Recorder) -> None:
         view = self._view
-        untold, self._untold = self._untold, []
+        untold, self._pending_events = self._pending_events, []
         if view is None or self._ref is None:
             return
         resource, metadata = self._ref.resource, view.metadata
@@ -185,9 +185,9 @@ class LiveConfiguration:
         view, verdict = self._view, self.verdict
         if not isinstance(view, CustomObject) or verdict is None or self._ref is None:
             return
-        former = fields(view.status)
-        status = status_of(verdict, view, former)
-        if any(former.get(key) != value for key, value in status.items()):
+        previous = fields(view.status)
+        status = status_of(verdict, view, previous)
+        if any(previous.get(key) != value for key, value in status.items()):
             await kube.patch(self._ref, {"status": status}, subresource="status")
 
     @property
@@ -197,10 +197,10 @@ class LiveConfiguration:
         return self._store.get(self._ref.namespace, self._ref.name)
 
 
-def status_of(verdict: ConfigurationVerdict, view: View, former: Mapping[str, Any]) -> dict[str, Any]:
+def status_of(verdict: ConfigurationVerdict, view: View, previous: Mapping[str, Any]) -> dict[str, Any]:
     """``status`` of an OperatorConfiguration: the one condition; the time is that of the last change of its status."""
     kind, word = str(ConditionType.CONFIGURATION_VALID), str(verdict.valid)
-    conditions = former.get("conditions") or ()
+    conditions = previous.get("conditions") or ()
     before: Mapping[str, Any] = next((condition for condition in conditions if condition.get("type") == kind), {})
     since = before.get("lastTransitionTime") if before.get("status") == word else None
     condition = {

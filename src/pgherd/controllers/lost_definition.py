@@ -20,7 +20,7 @@ HELD = Blocked(
 )
 
 
-async def went_with_definition(kube: Kube, resource: PostgresqlResource) -> bool:
+async def deleted_with_crd(kube: Kube, resource: PostgresqlResource) -> bool:
     """True if the resource was deleted only because its CRD was.
 
     A CRD that is newer than the resource has replaced a deleted one. Without permission to read CRDs, every deletion

@@ -21,11 +21,11 @@ from pgherd.controllers.counters import PassCounters, PassResult
 from pgherd.controllers.dead_leaders import free_lock
 from pgherd.controllers.events import event_of
 from pgherd.controllers.historian import Historian
-from pgherd.controllers.lost_definition import HELD, went_with_definition
+from pgherd.controllers.lost_definition import HELD, deleted_with_crd
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
-from pgherd.controllers.unfinished import Unfinished, may_pass
+from pgherd.controllers.unfinished import Unfinished, all_transient
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
@@ -40,7 +40,7 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.parameter_trial import ParameterTrials
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Step
-from pgherd.planning.passes import PlannedPass, is_going, plan_pass, plan_tear_down
+from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 
 logger = logging.getLogger(__name__)
 
@@ -63,11 +63,11 @@ class Controller:
     historian: Historian
     queue: Queue[Key]
     configuration: Callable[[], OperatorConfiguration]
-    mine: Callable[[PostgresqlResource], bool]
+    is_managed: Callable[[PostgresqlResource], bool]
     rollout: Rollout
-    gone: dict[Key, PostgresqlResource] = field(default_factory=dict)
+    deleted: dict[Key, PostgresqlResource] = field(default_factory=dict)
     """Resources whose deletion was observed. Only these are torn down; an unobserved deletion removes nothing."""
-    look_twice: set[Key] = field(default_factory=set)
+    recheck: set[Key] = field(default_factory=set)
     """Clusters whose pods or Patroni's objects changed since the last pass. Patroni learns of such a change by a watch
     of its own, so its answer may be older than the event that woke us. Such a cluster gets a second pass."""
     counters: PassCounters = field(default_factory=PassCounters)
@@ -79,22 +79,22 @@ class Controller:
         if change.resource is POSTGRESQLS:
             for key in change.clusters:
                 if isinstance(change.old, PostgresqlResource) and change.new is None:
-                    self.gone[key] = change.old
+                    self.deleted[key] = change.old
                 else:
-                    self.gone.pop(key, None)
+                    self.deleted.pop(key, None)
         self.rollout.on_change(change)
         touched = self.observer.caches.on_node(change) if change.resource is NODES else change.clusters
         if change.resource in HEARD_BY_PATRONI and not change.initial:
-            self.look_twice.update(touched)
+            self.recheck.update(touched)
         for key in touched:
             if _asks_for_a_new_pod(change):
                 self.queue.add_after(key, GATHER, Priority.CHANGE)
             else:
                 self.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
 
-    def look_at_all(self) -> None:
+    def resync_all(self) -> None:
         """Queue every cluster at resync priority."""
-        self.counters.looked_at_all = time.time()
+        self.counters.resynced_at = time.time()
         for key in self.observer.caches.clusters():
             self.queue.add(key, Priority.RESYNC)
 
@@ -109,8 +109,8 @@ class Controller:
         except PgherdError as error:
             seconds = self.queue.retry(key, at_least=getattr(error, "retry_after", None) or 0.0)
             logger.warning("%s: %s; next try in %.1f s", key, error, seconds)
-            if may_pass([error]):
-                resource = self.observer.caches.get(POSTGRESQLS, *key) or self.gone.get(key)
+            if all_transient([error]):
+                resource = self.observer.caches.get(POSTGRESQLS, *key) or self.deleted.get(key)
                 self.unfinished.note(key, resource.metadata.generation if resource else 0, moved=False)
             else:
                 self.unfinished.forget(key)
@@ -123,30 +123,30 @@ class Controller:
 
     async def _pass(self, key: Key) -> PassResult | None:
         """Observe, plan and act. Returns None if the pass was skipped."""
-        heard = key in self.look_twice
-        self.look_twice.discard(key)
+        heard = key in self.recheck
+        self.recheck.discard(key)
         resource = self.observer.caches.get(POSTGRESQLS, *key)
-        tombstone = await self._deleted(key) if resource is None else None
+        tombstone = await self._tombstone(key) if resource is None else None
         target = resource or tombstone
-        if target is None or not self.mine(target):
+        if target is None or not self.is_managed(target):
             self.counters.forget(key)
             self.unfinished.forget(key)
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
         if resource is not None:
-            await free_lock(self.observer.caches, self.clients, resource, self._tell)
+            await free_lock(self.observer.caches, self.clients, resource, self._announce)
             if self._has_new_operation(key):
                 target = await self._newest(resource)
         config = self.configuration()
-        planned = await self._look_ahead(target, config, gone=resource is None)
+        planned = await self._observe_and_plan(target, config, gone=resource is None)
         if not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
             return None
         await self.historian.begin(planned, config)
-        outcome = await act(planned.plan, self.clients, planned.target, partial(self._tell, planned.observed))
+        outcome = await act(planned.plan, self.clients, planned.target, partial(self._announce, planned.observed))
         await self.historian.end(planned, outcome, config)
-        self.counters.look(planned.observed)
+        self.counters.observe(planned.observed)
         result = self.counters.note(planned.plan, outcome)
         if resource is None:
             self.counters.forget(key)
@@ -167,12 +167,12 @@ class Controller:
         self.unfinished.follow(planned, end)
         return result
 
-    async def _deleted(self, key: Key) -> PostgresqlResource | None:
+    async def _tombstone(self, key: Key) -> PostgresqlResource | None:
         """Return the last known state of a deleted resource, if its cluster must be torn down."""
-        resource = self.gone.get(key)
-        if resource is None or not self.mine(resource) or not await went_with_definition(self.clients.kube, resource):
+        resource = self.deleted.get(key)
+        if resource is None or not self.is_managed(resource) or not await deleted_with_crd(self.clients.kube, resource):
             return resource
-        self.gone.pop(key, None)
+        self.deleted.pop(key, None)
         logger.error(
             "%s: the resource is gone because the CustomResourceDefinition was deleted; the cluster keeps running, "
             "unmanaged until both are applied again",
@@ -180,14 +180,14 @@ class Controller:
         )
         return None
 
-    async def _look_ahead(
+    async def _observe_and_plan(
         self, resource: PostgresqlResource, config: OperatorConfiguration, *, gone: bool
     ) -> PlannedPass:
         now = datetime.now(UTC)
         observed = await self.observer.observe(resource.key, resource, config)
-        if gone or is_going(observed):
+        if gone or is_deleting(observed):
             planned = plan_tear_down(observed, config, now, gone=gone)
-            if not gone and any(planned.plan.steps) and await went_with_definition(self.clients.kube, resource):
+            if not gone and any(planned.plan.steps) and await deleted_with_crd(self.clients.kube, resource):
                 return replace(planned, plan=Plan(resource.key, (Section("deletion", blocked=(HELD,)),)))
             return planned
         observed = replace(observed, rollout_wait_reason=self.rollout.rollout_wait_reason(resource, config))
@@ -214,7 +214,7 @@ class Controller:
         self.observer.caches.absorb(POSTGRESQLS, newest)
         return newest
 
-    def _tell(self, observed: Observed, step: Step) -> None:
+    def _announce(self, observed: Observed, step: Step) -> None:
         logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
         if (message := event_of(step)) is not None:
             self.reporter.tell(observed, message)
@@ -225,11 +225,11 @@ class Controller:
         ``gone`` marks a teardown pass. A deletion that arrived during any other pass still needs one.
         """
         key = planned.observed.key
-        if planned.unsettled or is_going(planned.observed):
+        if planned.unsettled or is_deleting(planned.observed):
             self.observer.named.doubt(key)
-        if is_going(planned.observed) or key in self.gone:
+        if is_deleting(planned.observed) or key in self.deleted:
             if gone and not any(planned.plan.steps) and not planned.plan.blocked:
-                self.gone.pop(key, None)
+                self.deleted.pop(key, None)
             self.databases.forget(key)
             self.trials.forget(key)
         elif planned.context is not None and isinstance(catalogs := planned.observed.catalogs, Catalogs):

@@ -67,7 +67,7 @@ async def _register(
     if _numbers(there.get(RELEASE, "")) > _numbers(__version__):
         logger.log(level, "%s: belongs to pgherd %s, which is newer than this one; left unchanged", ref, there[RELEASE])
     elif current is not None and current.metadata.adoptable:
-        # The former operator overwrites the spec at each of its starts, around our annotations.
+        # The previous operator overwrites the spec at each of its starts, around our annotations.
         await adopt(kube, manifest)
         await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, manifest)
     elif differs or await _is_overwritten(kube, manifest):
@@ -85,15 +85,16 @@ async def _is_overwritten(kube: Kube, manifest: Mapping[str, Any]) -> bool:
     return found is not None and not _has(found["spec"], manifest["spec"])
 
 
-def _has(found: Any, wanted: Any) -> bool:
-    """True if ``found`` is ``wanted`` with defaults of the server. Schemas have no defaults."""
-    if isinstance(wanted, Mapping):
+def _has(found: Any, desired: Any) -> bool:
+    """True if ``found`` is ``desired`` with defaults of the server. Schemas have no defaults."""
+    if isinstance(desired, Mapping):
         return isinstance(found, Mapping) and all(
-            found.get(key) == value if key == "schema" else _has(found.get(key), value) for key, value in wanted.items()
+            found.get(key) == value if key == "schema" else _has(found.get(key), value)
+            for key, value in desired.items()
         )
-    if isinstance(wanted, list | tuple):
-        return isinstance(found, list) and len(found) == len(wanted) and all(map(_has, found, wanted))
-    return bool(found == wanted)
+    if isinstance(desired, list | tuple):
+        return isinstance(found, list) and len(found) == len(desired) and all(map(_has, found, desired))
+    return bool(found == desired)
 
 
 def _overwritten(definition: CustomResourceDefinition) -> str:

@@ -22,7 +22,7 @@ from pgherd.kube.events import Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.manifest import read_status
 from pgherd.plan.status import Status, derive_status, same
-from pgherd.planning.passes import PlannedPass, is_going
+from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
 
@@ -31,7 +31,7 @@ _ALARMS = ("DiskSpace", "Archiving", "BackedUp", "BackupProved")
 """Conditions that also raise a warning event when they are False."""
 
 
-def is_passing(error: PgherdError) -> bool:
+def is_transient(error: PgherdError) -> bool:
     """True if the error is transient, so a retry may succeed."""
     if isinstance(error, Conflict):
         return error.reason != "ForeignObject"
@@ -72,29 +72,29 @@ class Reporter:
             str(failure)
             for failures in outcome.failed.values()
             for failure in failures
-            if failures_before >= PATIENCE or not is_passing(failure.error)
+            if failures_before >= PATIENCE or not is_transient(failure.error)
         ]
         if failures:
             failures += outcome.waiting
-        if is_going(observed) and not planned.plan.blocked and not failures:
+        if is_deleting(observed) and not planned.plan.blocked and not failures:
             return None  # it will be gone in a moment
-        former = read_status(resource)
+        previous = read_status(resource)
         status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
-        if same(former, status):
+        if same(previous, status):
             return None
-        self._tell_change(observed, former, status)
+        self._record_change(observed, previous, status)
         for blocked in planned.plan.blocked:
-            if blocked.alarm and str(blocked) not in _message(former, "Progressing"):
+            if blocked.alarm and str(blocked) not in _message(previous, "Progressing"):
                 self.tell(
                     observed, EventMessage(failure_reason(status["PostgresClusterStatus"]), str(blocked), "Warning")
                 )
         for advice in planned.advice:
-            if advice.message not in _message(former, "ConfigurationValid"):
+            if advice.message not in _message(previous, "ConfigurationValid"):
                 self.tell(observed, EventMessage(advice.reason, advice.message, "Warning"))
         return await self._write(resource, status)
 
-    def _tell_change(self, observed: Observed, former: Status, status: Status) -> None:
-        before, after = former.get("PostgresClusterStatus", ""), status["PostgresClusterStatus"]
+    def _record_change(self, observed: Observed, previous: Status, status: Status) -> None:
+        before, after = previous.get("PostgresClusterStatus", ""), status["PostgresClusterStatus"]
         if after == ClusterStatus.CREATING and not before:
             self.tell(observed, EventMessage("Create", "the cluster is being created"))
         if after in (*FAILED, ClusterStatus.INVALID):
@@ -103,12 +103,12 @@ class Reporter:
                 for condition in status["conditions"]
                 if condition["message"] and _is_bad(condition)
             ]
-            reason = "Delete" if is_going(observed) else failure_reason(after)
+            reason = "Delete" if is_deleting(observed) else failure_reason(after)
             self.tell(observed, EventMessage(reason, "; ".join(faults), "Warning"))
 
         for condition in status["conditions"]:
             is_alarm = condition["type"] in _ALARMS and condition["status"] == "False"
-            if is_alarm and condition["message"] != _message(former, condition["type"]):
+            if is_alarm and condition["message"] != _message(previous, condition["type"]):
                 self.tell(observed, EventMessage(condition["reason"], condition["message"], "Warning"))
 
     async def _write(self, resource: PostgresqlResource, status: Status) -> PostgresqlResource | None:

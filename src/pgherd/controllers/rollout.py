@@ -24,7 +24,7 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.steps import Wait
-from pgherd.planning.passes import PlannedPass, is_going
+from pgherd.planning.passes import PlannedPass, is_deleting
 
 
 @dataclass
@@ -34,7 +34,7 @@ class Rollout:
     kube: Kube
     caches: Caches
     queue: Queue[Key]
-    mine: Callable[[PostgresqlResource], bool]
+    is_managed: Callable[[PostgresqlResource], bool]
     _marked: set[Key] = field(default_factory=set)
     """Clusters with the annotation, so that a pass need not scan all clusters."""
     _begun: set[Key] = field(default_factory=set)
@@ -44,19 +44,19 @@ class Rollout:
 
     def rollout_wait_reason(self, resource: PostgresqlResource, config: OperatorConfiguration) -> str:
         """Why this cluster has to wait for others; empty when it need not."""
-        return "" if _goes_at_once(resource) else self._turns().before(resource.key, config.max_updating_clusters)
+        return "" if _goes_at_once(resource) else self._slots().before(resource.key, config.max_updating_clusters)
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
         """Take a slot if the plan needs one. Returns False if the last one was taken since the observation."""
         observed, resource, limit = planned.observed, planned.observed.resource, config.max_updating_clusters
-        if resource is None or is_going(observed):
+        if resource is None or is_deleting(observed):
             self._waiting.pop(observed.key, None)
             return True
         if observed.rollout_wait_reason:
             self._waiting[observed.key] = None
             return True
         needed = bool(limit) and not _goes_at_once(resource) and needs_rollout_slot(planned.plan)
-        if needed and self._turns().before(observed.key, limit):
+        if needed and self._slots().before(observed.key, limit):
             return False
         if observed.key in self._waiting:
             del self._waiting[observed.key]
@@ -76,7 +76,7 @@ class Rollout:
             return
         if not plan.effects and not planned.unsettled and not any(isinstance(step, Wait) for step in plan.steps):
             await self._annotate(observed.key, None)
-        elif (stuck := self._turns().stuck) != self._stuck:
+        elif (stuck := self._slots().stuck) != self._stuck:
             self._stuck = stuck
             self._wake(len(self._waiting))
 
@@ -85,18 +85,18 @@ class Rollout:
         old, new = change.old, change.new
         if change.resource is not POSTGRESQLS:
             return
-        if isinstance(new, PostgresqlResource) and ROLLOUT_SLOT in new.metadata.annotations and self.mine(new):
+        if isinstance(new, PostgresqlResource) and ROLLOUT_SLOT in new.metadata.annotations and self.is_managed(new):
             self._marked.add(new.key)
         elif isinstance(old, PostgresqlResource) and old.key in self._marked:
             self._marked.discard(old.key)
-            was_stuck, self._stuck = self._stuck, self._turns().stuck
+            was_stuck, self._stuck = self._stuck, self._slots().stuck
             self._wake(1 if was_stuck == self._stuck else len(self._waiting))
 
     def _wake(self, count: int) -> None:
         for key in list(self._waiting)[:count]:
             self.queue.add(key, Priority.RESYNC)
 
-    def _turns(self) -> RolloutSlots:
+    def _slots(self) -> RolloutSlots:
         marked = (self.caches.get(POSTGRESQLS, *key) for key in self._marked)
         known = rollout_slots((resource for resource in marked if resource is not None), datetime.now(UTC))
         return RolloutSlots(known.under_way | self._begun, known.stuck)

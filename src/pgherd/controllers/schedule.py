@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from pgherd.api.operation import Phase
-from pgherd.controllers.report import is_passing
+from pgherd.controllers.report import is_transient
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.temporary_clone import expiry_of
@@ -26,7 +26,7 @@ SOON = 1.0
 """Seconds until the pass that verifies a change. By then Patroni has also seen the event that woke us."""
 LISTED = 60.0
 """Seconds between checks of ``spec.grants``, because a manual REVOKE causes no event."""
-LOOK_AGAIN = 15.0
+UNHEALTHY_INTERVAL = 15.0
 """Seconds between passes over an unhealthy cluster."""
 
 OPERATION = 5.0
@@ -52,7 +52,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
     if pause is None and _operation_waits(planned):
         pause = OPERATION
     if pause is None and planned.unsettled:
-        pause = LOOK_AGAIN
+        pause = UNHEALTHY_INTERVAL
     if pause is None and planned.context is not None and planned.context.postgresql.spec.grants:
         pause = LISTED
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
@@ -68,7 +68,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
     if (seconds := _time_left(planned)) is not None:
         queue.add_after(key, seconds)
     for error in end.errors:
-        logger.log(logging.INFO if is_passing(error) else logging.WARNING, "%s: %s", key, error)
+        logger.log(logging.INFO if is_transient(error) else logging.WARNING, "%s: %s", key, error)
 
 
 def _time_left(planned: PlannedPass) -> float | None:

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pgherd.controllers.report import is_passing
+from pgherd.controllers.report import is_transient
 from pgherd.controllers.schedule import PassEnd
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
@@ -38,13 +38,13 @@ class Note(NamedTuple):
 def is_unfinished(planned: PlannedPass, end: PassEnd) -> bool:
     """True if the cluster needs another pass before it counts as done."""
     if end.errors:
-        return may_pass(end.errors)
+        return all_transient(end.errors)
     return end.changed or end.heard or any(planned.plan.steps) or planned.unsettled
 
 
-def may_pass(errors: Iterable[PgherdError]) -> bool:
+def all_transient(errors: Iterable[PgherdError]) -> bool:
     """True if all errors are transient."""
-    return all(is_passing(error) for error in errors)
+    return all(is_transient(error) for error in errors)
 
 
 def unseen_for(planned: PlannedPass, end: PassEnd) -> float:
@@ -72,12 +72,12 @@ class Unfinished:
     def note(self, key: Key, generation: int, *, moved: bool, unseen: float = 0.0) -> None:
         """Mark the cluster unfinished. ``moved``: this pass ran a step, whose effect shows after ``unseen`` seconds."""
         now = time.time()
-        former = self.notes.get(key) or Note(generation, now, now)
-        if former.until < now and not former.open:
-            former = Note(generation, now, now)
-        changed = moved or former.generation != generation
-        until = max(former.until, now + unseen)
-        self.notes[key] = Note(generation, former.since, now if changed else former.moved, until)
+        previous = self.notes.get(key) or Note(generation, now, now)
+        if previous.until < now and not previous.open:
+            previous = Note(generation, now, now)
+        changed = moved or previous.generation != generation
+        until = max(previous.until, now + unseen)
+        self.notes[key] = Note(generation, previous.since, now if changed else previous.moved, until)
 
     def rest(self, key: Key) -> None:
         """The last pass found nothing left to do."""

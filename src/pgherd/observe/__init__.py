@@ -1,1 +1,1 @@
-"""From caches, Patroni and the catalogues to facts. Nothing here writes."""
+"""From caches, Patroni and the catalogs to facts. Nothing here writes."""

@@ -1,7 +1,7 @@
 """Reads the catalogs when they may differ from the desired state.
 
 A login in every pass would dominate a resync, so the operator remembers when everything matched. It reads again when
-the desired state or the leader changes, and after :data:`BELIEVED` seconds if the server has written WAL since. With
+the desired state or the leader changes, and after :data:`CACHE_TTL` seconds if the server has written WAL since. With
 ``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a restart reads all clusters.
 
 Only a writable server is read. During a promotion the catalogs are unknown, and nothing counts as done.
@@ -38,7 +38,7 @@ from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import INVALID_PASSWORD, Address, connect
 from pgherd.postgres.contents import read_contents
 
-BELIEVED = 1800.0
+CACHE_TTL = 1800.0
 LISTED = 50.0
 """Seconds. Slightly less than the interval between passes (:mod:`pgherd.controllers.schedule`)."""
 
@@ -75,7 +75,7 @@ class Databases:
         self._settled: dict[Key, _Settled] = {}
         self._passwords = PasswordChecks()
 
-    async def look(self, observed: Observed, context: Context, addresses: Sequence[Address]) -> Catalogs | Unknown:
+    async def observe(self, observed: Observed, context: Context, addresses: Sequence[Address]) -> Catalogs | Unknown:
         """Read the catalogs. Returns ``NOT_ASKED`` if they are known to match or must not be read.
 
         The superuser's ``addresses`` are tried in order until a login is accepted.
@@ -125,7 +125,7 @@ class Databases:
             return False
         if settled.position is not None and settled.position == _position(observed.leader):
             return True
-        believed = LISTED if context.postgresql.spec.grants else BELIEVED
+        believed = LISTED if context.postgresql.spec.grants else CACHE_TTL
         return asyncio.get_running_loop().time() < settled.since + believed
 
 

@@ -58,11 +58,11 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         annotations=metadata.annotations,
         member=patroni.member(metadata.name) if isinstance(patroni, PatroniCluster) else None,
         trouble="; ".join(troubles(pod)),
-        exit_message=_last_words(pod),
+        exit_message=_exit_message(pod),
     )
 
 
-def _last_words(pod: Pod) -> str:
+def _exit_message(pod: Pod) -> str:
     container = pod.container(POSTGRES)
     ended = container.last_state.terminated if container is not None else None
     return " ".join(ended.message.split()) if ended is not None and ended.exit_code else ""

@@ -1,7 +1,7 @@
 """Reads and caches the objects that the configuration and the manifests refer to by name.
 
-Most lack our labels, so the informers do not have them. An existing object is cached for :data:`BELIEVED` seconds, so a
-resync reads shared objects once. A missing one is fetched every time. An unhealthy cluster's objects are invalidated
+Most lack our labels, so the informers do not have them. An existing object is cached for :data:`CACHE_TTL` seconds, so
+a resync reads shared objects once. A missing one is fetched every time. An unhealthy cluster's objects are invalidated
 (:meth:`NamedObjectsReader.doubt`), because its certificate may have been replaced.
 
 The leader polls the configuration's objects every :data:`FOLLOWED` seconds and resyncs on a change
@@ -32,7 +32,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PRIORITY_CLASSES, SECRETS, Ref, Resource
 from pgherd.observe.server_identity import expiry, identity
 
-BELIEVED = 300.0
+CACHE_TTL = 300.0
 FOLLOWED = 30.0
 AT_MOST = 10.0
 """Maximum polling rate in requests per second. With more objects, the interval grows."""
@@ -197,7 +197,7 @@ class NamedObjectsReader:
                 return part(cached)
         now = asyncio.get_running_loop().time()
         entry = self._seen.get((ref, name))
-        if entry is None or entry.value is None or entry.since + BELIEVED <= now:
+        if entry is None or entry.value is None or entry.since + CACHE_TTL <= now:
             value = await self._read(ref, part)
             if isinstance(value, Unknown):
                 self._seen.pop((ref, name), None)

@@ -39,7 +39,7 @@ from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
-from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, former_names
+from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from pgherd.observe.source import source_cluster
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
@@ -104,8 +104,8 @@ class Observer:
             replace(instance, status=statuses.get(instance.name))
             for instance in instances(pods, patroni, role_label, silent)
         )
-        wanted = observed.statefulset.spec.replicas if observed.statefulset is not None else len(found) + 1
-        doubt = len(found) < wanted or not all(instance.is_healthy for instance in found)
+        desired = observed.statefulset.spec.replicas if observed.statefulset is not None else len(found) + 1
+        doubt = len(found) < desired or not all(instance.is_healthy for instance in found)
         return replace(
             observed,
             patroni=patroni,
@@ -187,4 +187,4 @@ class Observer:
         names = known_names(context)
         if "Secret" not in self.caches.refusals(key.namespace):
             return names
-        return {**names, "Secret": (*names["Secret"], *former_names(self.caches, key, context))}
+        return {**names, "Secret": (*names["Secret"], *previous_names(self.caches, key, context))}

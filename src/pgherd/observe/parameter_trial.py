@@ -74,7 +74,7 @@ class _Answer:
     """``leader``: uid of the pod that was asked."""
 
     leader: str
-    wanted: Parameters
+    desired: Parameters
     refused: Parameters
 
 
@@ -87,15 +87,15 @@ class ParameterTrials:
     async def refused(self, kube: Kube, observed: Observed, manifest: Postgresql) -> Parameters:
         """Names of parameters that the manifest changes and the server would not start with, and why."""
         leader, present = observed.leader, current_parameters(observed)
-        wanted = dict(_tried(manifest.spec.postgresql.parameters or {}))
+        desired = dict(_tried(manifest.spec.postgresql.parameters or {}))
         if present is None or leader is None or not leader.is_healthy or not present.is_whole:
-            return self._refused_before(observed.key, wanted)
-        changed = frozenset(name for name, value in wanted.items() if present.values.get(name) != value)
+            return self._refused_before(observed.key, desired)
+        changed = frozenset(name for name, value in desired.items() if present.values.get(name) != value)
         if not changed:
             self.forget(observed.key)
             return {}
         answer = self._answers.get(observed.key)
-        if answer is not None and (answer.leader, answer.wanted) == (leader.uid, wanted):
+        if answer is not None and (answer.leader, answer.desired) == (leader.uid, desired):
             return answer.refused
         try:
             pod = PODS.at(observed.key.namespace, leader.name)
@@ -103,21 +103,21 @@ class ParameterTrials:
             async def ask(options: Sequence[str]) -> Executed:
                 return await execute(kube, pod, Command(command(options), CONTAINER, timeout=TIMEOUT, reads=True))
 
-            refused = await refused_parameters(ask, {**dict(_tried(present.values)), **wanted}, changed)
+            refused = await refused_parameters(ask, {**dict(_tried(present.values)), **desired}, changed)
         except Fenced:
             raise
         except PgherdError as error:
             logger.info("%s: cannot test the new parameters: %s", observed.key, error)
             refused = {}
-        self._answers[observed.key] = _Answer(leader.uid, wanted, refused)
+        self._answers[observed.key] = _Answer(leader.uid, desired, refused)
         return refused
 
-    def _refused_before(self, key: Key, wanted: Parameters) -> Parameters:
+    def _refused_before(self, key: Key, desired: Parameters) -> Parameters:
         """Return earlier rejections while no server is available. A new value is accepted: it may be the fix."""
         answer = self._answers.get(key)
         if answer is None:
             return {}
-        return {name: reason for name, reason in answer.refused.items() if wanted.get(name) == answer.wanted[name]}
+        return {name: reason for name, reason in answer.refused.items() if desired.get(name) == answer.desired[name]}
 
     def forget(self, key: Key) -> None:
         """The cluster is gone, or nothing is to be tried."""

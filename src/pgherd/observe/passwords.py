@@ -26,15 +26,15 @@ class PasswordChecks:
     """Runs and caches the checks for all clusters."""
 
     def __init__(self) -> None:
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._answers: dict[Key, dict[_Question, bool]] = {}
 
-    async def checked(self, key: Key, catalogs: Catalogs, wanted: DesiredRoles) -> Catalogs:
+    async def checked(self, key: Key, catalogs: Catalogs, desired: DesiredRoles) -> Catalogs:
         """Return the catalogs with ``password_fits`` set on their roles."""
         known, answers = self._answers.get(key, {}), dict[_Question, bool]()
         roles: dict[str, RoleFacts] = {}
         for name, role in catalogs.roles.items():
-            asked = wanted.roles.get(name)
+            asked = desired.roles.get(name)
             if asked is None or asked.password is None or role.verifier is None:
                 roles[name] = role
                 continue
@@ -51,5 +51,5 @@ class PasswordChecks:
     async def _check(self, question: _Question) -> bool:
         """Check one role per thread call, so that shutdown waits for at most one check."""
         role, verifier, password = question
-        async with self._turn:
+        async with self._lock:
             return await asyncio.to_thread(verifier.matches, role, password)

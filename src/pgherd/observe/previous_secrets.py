@@ -30,7 +30,7 @@ def claimed_elsewhere(caches: Caches, cluster: Key, context: Context) -> dict[st
     }
 
 
-def former_names(caches: Caches, cluster: Key, context: Context) -> tuple[str, ...]:
+def previous_names(caches: Caches, cluster: Key, context: Context) -> tuple[str, ...]:
     """Names of the Secrets when the StatefulSet was written, for an operator that may read Secrets and not list them.
 
     Two names in the pod template tell how all were formed: those of the superuser and of the replication user.
@@ -79,5 +79,5 @@ def clone_secret(caches: Caches, manifest: Postgresql, context: Context) -> str:
         return ""
     if caches.get(POSTGRESQLS, source.namespace, source.name) is not None:
         return ""
-    former = by_role(caches.children(SECRETS, source), (user,)).get(user)
-    return former[0].metadata.name if former else ""
+    previous = by_role(caches.children(SECRETS, source), (user,)).get(user)
+    return previous[0].metadata.name if previous else ""

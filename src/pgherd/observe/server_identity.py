@@ -32,8 +32,8 @@ def identity(
     those Secrets.
     """
     chain, key = _pair(tls, certificates)
-    folder = "/tlsca" if tls.ca_secret_name else "/tls"
-    authority = authorities.get(_key(tls.ca_file, folder)) if tls.ca_file else None
+    directory = "/tlsca" if tls.ca_secret_name else "/tls"
+    authority = authorities.get(_key(tls.ca_file, directory)) if tls.ca_file else None
     if not (chain and key and authority):
         return None
     try:
@@ -65,10 +65,10 @@ def _pair(tls: Tls, certificates: Mapping[str, Secret]) -> tuple[Secret | None, 
     return chain, certificates.get(_key(tls.private_key_file or "tls.key", "/tls"))
 
 
-def _key(file: str, folder: str) -> str:
+def _key(file: str, directory: str) -> str:
     """Return the Secret key for a mounted file. A path outside the mount matches no key."""
-    path = posixpath.normpath(posixpath.join(folder, file))
-    return path.removeprefix(f"{folder}/")
+    path = posixpath.normpath(posixpath.join(directory, file))
+    return path.removeprefix(f"{directory}/")
 
 
 def _client(authority: str) -> ssl.SSLContext:

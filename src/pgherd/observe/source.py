@@ -54,9 +54,9 @@ def source_cluster(
         return SourceCluster(name=f"{metadata.name}.{metadata.namespace}", address=address)
     cluster = metadata.labels.get(config.kubernetes.cluster_name_label, "")
     names = {secret.role: secret_name(context, secret.role, cluster) for secret in role_secrets(context)}
-    former = by_role(caches.children(SECRETS, Key(metadata.namespace, cluster)), names.keys())
+    previous = by_role(caches.children(SECRETS, Key(metadata.namespace, cluster)), names.keys())
     secrets = {
-        role: caches.get(SECRETS, metadata.namespace, name) or next(iter(former.get(role, ())), None)
+        role: caches.get(SECRETS, metadata.namespace, name) or next(iter(previous.get(role, ())), None)
         for role, name in names.items()
     }
     return SourceCluster(

@@ -1,8 +1,8 @@
 """Checks for the objects that all clusters in a namespace share.
 
 They are not watched, because that would need permission to list every ServiceAccount and RoleBinding. An object's
-existence is cached for :data:`BELIEVED` seconds, except while a cluster that needs it is unhealthy. A missing object is
-fetched every time.
+existence is cached for :data:`CACHE_TTL` seconds, except while a cluster that needs it is unhealthy. A missing object
+is fetched every time.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, resource_of
 
-BELIEVED = 1800.0
+CACHE_TTL = 1800.0
 
 
 class Surroundings:
@@ -34,7 +34,7 @@ class Surroundings:
         existing = []
         for name in names:
             key = (kind, namespace, name)
-            if doubt or self._seen.get(key, -BELIEVED) + BELIEVED <= now:
+            if doubt or self._seen.get(key, -CACHE_TTL) + CACHE_TTL <= now:
                 if await self.kube.find(resource_of(kind).at(namespace, name)) is None:
                     self._seen.pop(key, None)
                     continue

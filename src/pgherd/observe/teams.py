@@ -35,7 +35,7 @@ RETRY = 60.0
 """Seconds until a Teams API that gave no answer is asked again."""
 LIMITS = aiohttp.ClientTimeout(total=10, connect=5)
 EXAMPLE = "teams.example.com"
-"""The host in the reference's defaults, which exists nowhere: it means that there is no Teams API."""
+"""The host in the Zalando operator's defaults, which exists nowhere: it means that there is no Teams API."""
 
 logger = logging.getLogger(__name__)
 
@@ -51,22 +51,22 @@ class _Answer(msgspec.Struct):
 
 
 @dataclass
-class _Picture:
+class _Snapshot:
     """The last response, the times when it first appeared and was last checked, and the last error."""
 
     content: object
     since: float
-    looked: float
+    checked: float
     trouble: str = ""
 
-    def look(self, content: object, now: float) -> None:
+    def update(self, content: object, now: float) -> None:
         if content != self.content:
             self.content, self.since = content, now
-        self.looked, self.trouble = now, ""
+        self.checked, self.trouble = now, ""
 
     @property
     def is_agreed(self) -> bool:
-        return not self.trouble and self.looked >= self.since + BELIEVED
+        return not self.trouble and self.checked >= self.since + BELIEVED
 
 
 @dataclass
@@ -77,7 +77,7 @@ class _Objects:
     first: float
     missed: dict[str, float] = field(default_factory=dict)
 
-    def look(self, names: frozenset[str], now: float) -> None:
+    def update(self, names: frozenset[str], now: float) -> None:
         self.missed |= dict.fromkeys(self.names - names, now)
         self.missed = {name: at for name, at in self.missed.items() if name not in names and now < at + BELIEVED}
         self.names = names
@@ -85,14 +85,14 @@ class _Objects:
 
 @dataclass
 class TeamsReader:
-    """``namespace``: the operator's own, where the token's Secret is looked for."""
+    """``namespace``: the operator's own, where the token's Secret is checked for."""
 
     kube: Kube
     http: aiohttp.ClientSession = field(repr=False)
     namespace: str
-    _answers: dict[str, _Picture] = field(default_factory=dict)
+    _answers: dict[str, _Snapshot] = field(default_factory=dict)
     _objects: _Objects | None = None
-    _turns: dict[str, asyncio.Lock] = field(default_factory=dict)
+    _locks: dict[str, asyncio.Lock] = field(default_factory=dict)
 
     async def read(self, config: OperatorConfiguration, owner: str, objects: Iterable[PostgresTeam] | str) -> Teams:
         """Return the teams for clusters owned by ``owner``. ``objects`` is an error message if they are unreadable."""
@@ -107,7 +107,7 @@ class TeamsReader:
                 now = asyncio.get_running_loop().time()
                 names = frozenset(str(found.key) for found in objects)
                 seen = self._objects = self._objects or _Objects(names, now)
-                seen.look(names, now)
+                seen.update(names, now)
                 if seen.missed:
                     doubts.append(f"PostgresTeam {', '.join(sorted(seen.missed))} was deleted less than 5 minutes ago")
                 if now < seen.first + BELIEVED:
@@ -115,29 +115,29 @@ class TeamsReader:
         members: dict[str, tuple[str, ...]] = {}
         if has_api(config):
             for team in teams_of(config, owner, additional):
-                picture = await self._members(config, team)
-                members[team] = picture.content if isinstance(picture.content, tuple) else ()
-                if picture.trouble:
-                    troubles.append(picture.trouble)
-                if picture.trouble or not members[team]:
-                    doubts.append(picture.trouble or f"the Teams API names no member of team {team}")
-                elif not picture.is_agreed:
+                snapshot = await self._members(config, team)
+                members[team] = snapshot.content if isinstance(snapshot.content, tuple) else ()
+                if snapshot.trouble:
+                    troubles.append(snapshot.trouble)
+                if snapshot.trouble or not members[team]:
+                    doubts.append(snapshot.trouble or f"the Teams API names no member of team {team}")
+                elif not snapshot.is_agreed:
                     doubts.append(f"the Teams API has not confirmed the members of team {team} yet")
         return Teams(additional, members, tuple(doubts), unconfirmed, tuple(troubles), has_api(config))
 
-    async def _members(self, config: OperatorConfiguration, team: str) -> _Picture:
+    async def _members(self, config: OperatorConfiguration, team: str) -> _Snapshot:
         """Return the cached members or fetch them, with one request at a time per team."""
-        async with self._turns.setdefault(team, asyncio.Lock()):
+        async with self._locks.setdefault(team, asyncio.Lock()):
             now = asyncio.get_running_loop().time()
-            picture = self._answers.get(team)
-            if picture is not None and now < picture.looked + (RETRY if picture.trouble else BELIEVED):
-                return picture
-            picture = self._answers.setdefault(team, _Picture(None, now, now))
+            snapshot = self._answers.get(team)
+            if snapshot is not None and now < snapshot.checked + (RETRY if snapshot.trouble else BELIEVED):
+                return snapshot
+            snapshot = self._answers.setdefault(team, _Snapshot(None, now, now))
             try:
-                picture.look(await self._ask(config, team), now)
+                snapshot.update(await self._ask(config, team), now)
             except PgherdError as error:
-                picture.looked, picture.trouble = now, f"members of team {team} are not known: {error}"
-            return picture
+                snapshot.checked, snapshot.trouble = now, f"members of team {team} are not known: {error}"
+            return snapshot
 
     async def _ask(self, config: OperatorConfiguration, team: str) -> tuple[str, ...]:
         token = await self._token(config)
@@ -182,10 +182,10 @@ class TeamsReader:
         while True:
             await asyncio.sleep(BELIEVED + 1)
             news = False
-            for team, picture in list(self._answers.items()):
-                former = (picture.content, picture.is_agreed)
+            for team, snapshot in list(self._answers.items()):
+                previous = (snapshot.content, snapshot.is_agreed)
                 present = await self._members(configuration(), team)
-                news = news or former != (present.content, present.is_agreed)
+                news = news or previous != (present.content, present.is_agreed)
             if news:
                 logger.info("team membership changed: reconciling all clusters")
                 on_change()

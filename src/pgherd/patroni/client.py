@@ -152,9 +152,9 @@ class PatroniClient:
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Yield a successful response. GET needs no login. A rejected login has no effect, so the next is tried."""
         limit = aiohttp.ClientTimeout(total=timeout, sock_connect=min(self._timeout, 10.0))
-        *former, last = [""] if method == "GET" or not self._logins else self._logins
+        *previous, last = [""] if method == "GET" or not self._logins else self._logins
         try:
-            for login in (*former, last):
+            for login in (*previous, last):
                 headers = {"Authorization": login} if login else {}
                 async with self._session.request(
                     method, self._base + path, json=json, headers=headers, timeout=limit

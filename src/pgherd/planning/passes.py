@@ -91,7 +91,7 @@ class PlannedPass:
     def unsettled(self) -> bool:
         """True if a member is unhealthy or the catalogs were unreadable, so the next pass may see something else."""
         observed = self.observed
-        if is_going(observed):
+        if is_deleting(observed):
             return False
         catalogs = observed.catalogs
         unread = not catalogs.is_whole if isinstance(catalogs, Catalogs) else catalogs is not NOT_ASKED
@@ -127,11 +127,11 @@ class PlannedPass:
     def account(self, failures: Sequence[str]) -> StatusFacts:
         """Collect the facts from which the status is derived."""
         resource = self.observed.resource
-        former: Mapping[str, Any] = read_status(resource) if resource is not None else {}
-        return StatusFacts(self.observed, self.plan, self.wanted, failures, self.unhandled, former, self.advice)
+        previous: Mapping[str, Any] = read_status(resource) if resource is not None else {}
+        return StatusFacts(self.observed, self.plan, self.wanted, failures, self.unhandled, previous, self.advice)
 
 
-def is_going(observed: Observed) -> bool:
+def is_deleting(observed: Observed) -> bool:
     """True if the cluster is deleted or waits for a finalizer. Nothing is created for it then."""
     resource = observed.resource
     return resource is None or resource.metadata.deleting
@@ -154,7 +154,7 @@ async def plan_pass(
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
     addresses = superuser_addresses(observed, context)
-    catalogs = await databases.look(observed, context, addresses)
+    catalogs = await databases.observe(observed, context, addresses)
     observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
     return PlannedPass(observed, plan_cluster(Cluster(observed, config, context, now)), context)
 
@@ -203,8 +203,8 @@ def _superuser(observed: Observed, config: OperatorConfiguration) -> Credential 
         return None
     secrets = role_secrets(Context(postgresql=observed.manifest, config=config))
     secret = next(secret for secret in secrets if secret.role == config.users.super_username)
-    former = credentials.previous_secrets(observed, secrets)
-    found = credentials.credential(observed, secret, config, lambda: Secret(""), former)
+    previous = credentials.previous_secrets(observed, secrets)
+    found = credentials.credential(observed, secret, config, lambda: Secret(""), previous)
     return found if isinstance(found, Credential) and found.password else None
 
 

@@ -71,12 +71,12 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
 
     For the roles in ``leaving``, which are to be dropped, dependencies are read too.
     """
-    wanted = sorted(set(role_names))
-    names = sorted({*wanted, *leaving})
+    desired = sorted(set(role_names))
+    names = sorted({*desired, *leaving})
     queries: tuple[Query, ...] = (
         (_SERVER, ()),
         (_MEMBERSHIPS, (names, names)),
-        (_ROLES, (wanted, names, names)),
+        (_ROLES, (desired, names, names)),
         (_DATABASES, ()),
     )
     server, memberships, roles, databases = await fetch_together(conn, queries)

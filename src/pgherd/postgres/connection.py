@@ -82,8 +82,8 @@ async def connect(
 ) -> AsyncIterator[Connection]:
     """A connection in autocommit mode, closed at the end of the block.
 
-    ``writable`` refuses a standby, so that a stale address of a former primary fails early. ``timeout`` is seconds for
-    the connection to be made. Raises Unreachable (no answer, starting up, shutting down, not writable) or
+    ``writable`` refuses a standby, so that a stale address of a previous primary fails early. ``timeout`` is seconds
+    for the connection to be made. Raises Unreachable (no answer, starting up, shutting down, not writable) or
     DatabaseError (login refused); errors of statements inside the block come out as DatabaseError or Unreachable too.
     """
     conn = await _connected(address, writable, timeout)

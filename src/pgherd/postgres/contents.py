@@ -61,10 +61,10 @@ SELECT w.schema, w.name
 """
 
 
-async def read_contents(conn: Connection, wanted: DesiredContents, database: str) -> Contents:
+async def read_contents(conn: Connection, desired: DesiredContents, database: str) -> Contents:
     """Read what was asked for in ``database``, which is that of the connection. Needs a superuser."""
-    lookup, published, schemas = wanted.lookup, wanted.published(database), wanted.schemas.get(database)
-    grants = sorted(wanted.grants.get(database, ()))
+    lookup, published, schemas = desired.lookup, desired.published(database), desired.schemas.get(database)
+    grants = sorted(desired.grants.get(database, ()))
     queries: dict[str, tuple[Query, ...]] = {}
     if lookup is not None:
         queries["lookup"] = ((_LOOKUP, (lookup.role, lookup.role, FUNCTION, lookup.schema)),)

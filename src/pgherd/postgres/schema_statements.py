@@ -61,11 +61,11 @@ def create_schema(name: str, owner: str) -> sql.Composed:
     return sql.SQL("CREATE SCHEMA {} AUTHORIZATION {}").format(sql.Identifier(name), sql.Identifier(owner))
 
 
-def alter_schema_owner(name: str, owner: str, former: str) -> Iterator[sql.Composed]:
-    """``ALTER SCHEMA … OWNER TO``; ``former``, where there is one, keeps its rights, all in one transaction."""
+def alter_schema_owner(name: str, owner: str, previous: str) -> Iterator[sql.Composed]:
+    """``ALTER SCHEMA … OWNER TO``; ``previous``, where there is one, keeps its rights, all in one transaction."""
     yield sql.SQL("ALTER SCHEMA {} OWNER TO {}").format(sql.Identifier(name), sql.Identifier(owner))
-    if former and former != owner:
-        yield grant_on_schema(name, former, ("CREATE", "USAGE"))
+    if previous and previous != owner:
+        yield grant_on_schema(name, previous, ("CREATE", "USAGE"))
 
 
 def grant_on_schema(name: str, role: str, privileges: Iterable[str]) -> sql.Composed:

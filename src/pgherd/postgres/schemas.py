@@ -48,10 +48,10 @@ _KINDS = {"n": Kind.SCHEMAS, "r": Kind.TABLES, "S": Kind.SEQUENCES, "f": Kind.FU
 """Values of ``defaclobjtype``. Newer kinds, such as large objects, are ignored."""
 
 
-def schema_queries(wanted: DesiredSchemas) -> tuple[Query, ...]:
+def schema_queries(desired: DesiredSchemas) -> tuple[Query, ...]:
     """Build the queries whose results :func:`read_schemas` takes, in the same order."""
-    extensions = [name for name, _ in wanted.extensions]
-    queries: tuple[Query, ...] = ((_SCHEMAS, (list(wanted.names),)), (_DEFAULTS, (list(wanted.creators),)))
+    extensions = [name for name, _ in desired.extensions]
+    queries: tuple[Query, ...] = ((_SCHEMAS, (list(desired.names),)), (_DEFAULTS, (list(desired.creators),)))
     return (*queries, (_EXTENSIONS, (extensions,))) if extensions else queries
 
 

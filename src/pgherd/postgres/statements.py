@@ -120,7 +120,7 @@ def close_schema(schema: str, intruders: Iterable[str]) -> Iterator[sql.Composed
         yield sql.SQL("REVOKE ALL ON SCHEMA {} FROM {}").format(sql.Identifier(schema), sql.Identifier(intruder))
 
 
-def install_lookup(schema: str, role: str, *, anew: bool) -> tuple[sql.Composed, ...]:
+def install_lookup(schema: str, role: str, *, recreate: bool) -> tuple[sql.Composed, ...]:
     """Install the poolers' lookup function. Idempotent.
 
     Run in one transaction, because PUBLIC may call a new function until that is revoked.
@@ -134,7 +134,7 @@ def install_lookup(schema: str, role: str, *, anew: bool) -> tuple[sql.Composed,
     }
     texts = [
         sql.SQL("CREATE SCHEMA IF NOT EXISTS {schema}"),
-        *([sql.SQL("DROP ROUTINE IF EXISTS {function}(text)")] if anew else []),
+        *([sql.SQL("DROP ROUTINE IF EXISTS {function}(text)")] if recreate else []),
         sql.SQL(
             "CREATE OR REPLACE FUNCTION {function}(i_username text, OUT uname text, OUT phash text) RETURNS record "
             "LANGUAGE {language} SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS {source}"

@@ -14,7 +14,7 @@ from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
 from pgherd.server.listener import Binding, listen, reachable
 from pgherd.server.pages import Pages
-from pgherd.zalando.http_api.api import Leadership, ReferenceApi
+from pgherd.zalando.http_api.api import Leadership, ZalandoApi
 from pgherd.zalando.http_api.clusters import Clusters
 from pgherd.zalando.http_api.configuration import Start
 from pgherd.zalando.http_api.log_lines import LogLines
@@ -44,7 +44,7 @@ class Served:
         fence, workers = self.election.fence, self.configuration.current.workers
         health = Health(self.controller.observer.caches, silence)
         exposition = Exposition(self.controller, self.configuration, fence, health, self.kube.connection.counts)
-        reference = ReferenceApi(
+        zalando = ZalandoApi(
             clusters=Clusters(self.controller, self.kube),
             workers=Workers(self.controller, self.kube, workers),
             lines=lines,
@@ -52,7 +52,7 @@ class Served:
             start=self.start,
             leadership=Leadership(lambda: fence.holds, lambda: self.election.holder_address),
         )
-        return Pages(health, exposition, reference)
+        return Pages(health, exposition, zalando)
 
     def _announce(self, binding: Binding) -> None:
         """Standbys find the leader by its address, which the Lease shows from the next renewal on."""

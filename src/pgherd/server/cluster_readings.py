@@ -118,7 +118,7 @@ async def read_clusters(controller: Controller) -> list[Reading]:
     caches, readings = controller.observer.caches, list[Reading]()
     for number, key in enumerate(caches.clusters()):
         resource = caches.get(POSTGRESQLS, *key)
-        if resource is not None and controller.mine(resource):
+        if resource is not None and controller.is_managed(resource):
             readings.append(_read_cluster(controller, resource))
         if number % AT_ONCE == AT_ONCE - 1:
             await asyncio.sleep(0)

@@ -17,7 +17,7 @@ from prometheus_client import CONTENT_TYPE_PLAIN_0_0_4
 
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
-from pgherd.zalando.http_api.api import PREFIXES, ReferenceApi
+from pgherd.zalando.http_api.api import PREFIXES, ZalandoApi
 
 SCRAPE_TIME = 30.0
 """Seconds for a reader to take all metrics."""
@@ -29,11 +29,11 @@ class Pages:
 
     health: Health
     exposition: Exposition
-    reference: ReferenceApi
+    zalando: ZalandoApi
 
     async def __call__(self, request: BaseRequest) -> StreamResponse:
         if request.path.strip("/").partition("/")[0] in PREFIXES:
-            return _json(*await self.reference.answer(request))
+            return _json(*await self.zalando.answer(request))
         if request.method not in ("GET", "HEAD"):
             return _json(405, {"error": f"{request.method}: only GET and HEAD; nothing can be changed here"})
         match request.path.rstrip("/"):

@@ -53,14 +53,14 @@ def _serve(options: argparse.Namespace, listener: socket.socket) -> None:
         select.select([listener], [], [])
 
     def links() -> Links:
-        return known if options.link_file else Links(_Told(address, browser=options.browser))
+        return known if options.link_file else Links(_LinkPrinter(address, browser=options.browser))
 
     from pgherd.ui.local_console import serve
 
     serve(options, listener, links)
 
 
-class _Told:
+class _LinkPrinter:
     """Prints sign-in links to the terminal and opens the first one in a browser."""
 
     def __init__(self, address: str, *, browser: bool) -> None:

@@ -4,7 +4,7 @@ The console acts with the user's permissions, so other sites open in the same br
 checks prevent that: a SameSite cookie, the ``Origin`` of each request that changes something, and the ``Host`` (against
 DNS rebinding).
 
-An :class:`Door` identifies the user: :class:`OwnBrowser` here, or :mod:`pgherd.ui.sign_in`.
+An :class:`Authenticator` identifies the user: :class:`OwnBrowser` here, or :mod:`pgherd.ui.sign_in`.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Admission:
     lasts: Callable[[], bool] = _always
 
 
-class Door(Protocol):
+class Authenticator(Protocol):
     """Identifies the user behind a request."""
 
     async def admit(self, request: Request) -> Admission | Response:
@@ -61,10 +61,10 @@ class Access:
     ``origins`` maps each accepted ``Host`` header, including its port, to the console's origin there.
     """
 
-    def __init__(self, app: ASGIApp, origins: Mapping[str, str], door: Door) -> None:
+    def __init__(self, app: ASGIApp, origins: Mapping[str, str], authenticator: Authenticator) -> None:
         self._app = app
         self._origins = origins
-        self._door = door
+        self._door = authenticator
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":

@@ -33,7 +33,7 @@ from pgherd.ui import streams
 from pgherd.ui.assets import ADDRESS, STATIC, Assets
 from pgherd.ui.changes import Changes
 from pgherd.ui.documentation import documentation
-from pgherd.ui.page_request import Console, Page, Visit, failure
+from pgherd.ui.page_request import Console, Page, PageRequest, failure
 from pgherd.ui.pages import (
     access,
     cluster,
@@ -51,9 +51,9 @@ from pgherd.ui.rendering import whole
 from pgherd.zalando.ui_api.endpoints import ENDPOINTS, answer
 
 HERE = "/clusters/{namespace}/{name}"
-Asked = Callable[[Visit], Awaitable[Page]]
+Handler = Callable[[PageRequest], Awaitable[Page]]
 
-PAGES: tuple[tuple[str, Asked, str], ...] = (
+PAGES: tuple[tuple[str, Handler, str], ...] = (
     ("/", clusters.clusters, "GET"),
     ("/recovery", recovery.all_recoveries, "GET"),
     ("/operator", operator.operator, "GET"),
@@ -100,12 +100,15 @@ def application(kube: Kube, namespaces: tuple[str, ...] = (), operator: Session 
     reader = Reader(book)
     reading = [(path, reader.read, "GET") for path in ("/docs/", "/docs/{page:path}")]
     pages = [
-        Route(path, partial(_answer, console, asked), methods=[method]) for path, asked, method in (*PAGES, *reading)
+        Route(path, partial(_answer, console, handler), methods=[method])
+        for path, handler, method in (*PAGES, *reading)
     ]
-    endpoints = [Route(path, partial(_endpoint, console, asked), methods=[method]) for path, asked, method in ENDPOINTS]
+    endpoints = [
+        Route(path, partial(_endpoint, console, handler), methods=[method]) for path, handler, method in ENDPOINTS
+    ]
     checks = [Route(path, partial(_check, console), methods=["POST"]) for path in ("/new/check", f"{HERE}/check")]
     static = [
-        Mount("/static/docs", StaticFiles(directory=book.folder)),
+        Mount("/static/docs", StaticFiles(directory=book.directory)),
         Mount(ADDRESS, Assets(directory=STATIC)),
     ]
     compressed = Middleware(GZipMiddleware, minimum_size=2000, compresslevel=4)  # but no streams
@@ -122,29 +125,29 @@ async def _health(_: Request) -> Response:
 
 async def _check(console: Console, request: Request) -> Response:
     try:
-        return JSONResponse(await editor.check(Visit(console, request, request.state.admission.person)))
+        return JSONResponse(await editor.check(PageRequest(console, request, request.state.admission.person)))
     except PgherdError as error:
         return JSONResponse({"error": str(error)}, failure(error).status)
 
 
-async def _endpoint(console: Console, asked: Callable[[Visit], Awaitable[Any]], request: Request) -> Response:
-    return await answer(Visit(console, request, request.state.admission.person), asked)
+async def _endpoint(console: Console, handler: Callable[[PageRequest], Awaitable[Any]], request: Request) -> Response:
+    return await answer(PageRequest(console, request, request.state.admission.person), handler)
 
 
-async def _answer(console: Console, asked: Asked, request: Request) -> Response:
+async def _answer(console: Console, handler: Handler, request: Request) -> Response:
     admission = request.state.admission
-    visit = Visit(console, request, admission.person)
+    page_request = PageRequest(console, request, admission.person)
     if streams.MEDIA_TYPE in request.headers.get("accept", ""):
-        stream = streams.log_lines(visit) if asked is logs.logs else streams.renewals(visit, asked)
+        stream = streams.log_lines(page_request) if handler is logs.logs else streams.renewals(page_request, handler)
         return StreamingResponse(
             streams.while_admitted(admission, stream),
             media_type=streams.MEDIA_TYPE,
             headers={"X-Accel-Buffering": "no"},
         )
     try:
-        page = await asked(visit)
+        page = await handler(page_request)
     except PgherdError as error:
         page = failure(error)
     if page.to:
         return RedirectResponse(page.to, 303)
-    return HTMLResponse(whole(visit, page), page.status)
+    return HTMLResponse(whole(page_request, page), page.status)

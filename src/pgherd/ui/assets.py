@@ -15,12 +15,12 @@ from starlette.types import Scope
 STATIC = Path(__file__).parent / "static"
 
 
-def _digest(folder: Path) -> str:
+def _digest(directory: Path) -> str:
     """Hash the names and contents of all files in a directory."""
     digest = hashlib.sha256()
-    for path in sorted(path for path in folder.rglob("*") if path.is_file()):
+    for path in sorted(path for path in directory.rglob("*") if path.is_file()):
         content = path.read_bytes()
-        digest.update(f"{path.relative_to(folder)} {len(content)}\n".encode() + content)
+        digest.update(f"{path.relative_to(directory)} {len(content)}\n".encode() + content)
     return digest.hexdigest()[:12]
 
 

@@ -87,8 +87,8 @@ def read(text: str, namespace: str, name: str) -> Draft:
 
 def changes(before: Object | None, manifest: Mapping[str, Any]) -> tuple[Difference, ...]:
     """Compare the two specs field by field."""
-    former = {"spec": before["spec"]} if before else {}
-    return compare("postgresql", former, {"spec": manifest.get("spec") or {}})
+    previous = {"spec": before["spec"]} if before else {}
+    return compare("postgresql", previous, {"spec": manifest.get("spec") or {}})
 
 
 def compared(draft: Draft, present: Object) -> Draft:

@@ -1,7 +1,7 @@
 """Watches clusters and pods, and notifies open pages of changes.
 
 A page is rendered again after each relevant change, at most once per :data:`PAUSE` seconds. It is also rendered every
-:data:`ANYWAY` seconds, because replica lag causes no event.
+:data:`REFRESH_INTERVAL` seconds, because replica lag causes no event.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pgherd.ui.fleet import Row, row
 PAUSE = 1.0
 EACH = 0.1
 """Seconds of pause per open page, so that updates leave most of a core for interactive requests."""
-ANYWAY = 15.0
+REFRESH_INTERVAL = 15.0
 
 
 class Changes:
@@ -64,7 +64,7 @@ class Changes:
         try:
             while True:
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(ANYWAY):
+                    async with asyncio.timeout(REFRESH_INTERVAL):
                         await event.wait()
                 event.clear()
                 yield

@@ -40,9 +40,9 @@ class Clock:
     def written(self, moment: datetime) -> str:
         """Format for input, as ``2026-12-17 14:05:09``, with the offset if the time is ambiguous."""
         local = self.local(moment)
-        return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.comes_twice(moment) else ''}"
+        return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.is_ambiguous(moment) else ''}"
 
-    def told(self, sentence: str) -> str:
+    def localize(self, sentence: str) -> str:
         """Convert the UTC timestamps in an operator message to the user's time zone."""
         return _TIME.sub(lambda hit: self.minute(datetime.fromisoformat(hit[0])), sentence)
 
@@ -50,7 +50,7 @@ class Clock:
         """Format in UTC, for comparison with logs."""
         return f"{moment.astimezone(UTC):%d %b %H:%M:%S} UTC"
 
-    def comes_twice(self, moment: datetime) -> bool:
+    def is_ambiguous(self, moment: datetime) -> bool:
         """True if the local time is ambiguous because the clocks go back."""
         local = self.local(moment)
         return local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset()

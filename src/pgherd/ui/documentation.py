@@ -77,7 +77,7 @@ class Documentation:
     """The manual. ``root`` contains ``docs`` and the navigation file."""
 
     def __init__(self, root: Path) -> None:
-        self.folder = root / "docs"
+        self.directory = root / "docs"
         self._navigation = root / "zensical.toml"
 
     @cached_property
@@ -114,10 +114,10 @@ class Documentation:
     @cached_property
     def _texts(self) -> dict[str, str]:
         """Path without its ending → Markdown."""
-        files = sorted(self.folder.rglob("*.md"))
-        return {str(file.relative_to(self.folder).with_suffix("")): file.read_text() for file in files}
+        files = sorted(self.directory.rglob("*.md"))
+        return {str(file.relative_to(self.directory).with_suffix("")): file.read_text() for file in files}
 
-    def _place_links(self, tokens: Sequence[Token], folder: str) -> None:
+    def _place_links(self, tokens: Sequence[Token], directory: str) -> None:
         """Rewrite relative links to console URLs, and disable those that leave the documentation."""
         for token in _all(tokens):
             name = {"link_open": "href", "image": "src"}.get(token.type, "")
@@ -125,10 +125,10 @@ class Documentation:
             if not target or re.match(r"[a-z]+:|#", target):
                 continue
             path, mark, fragment = target.partition("#")
-            place = posixpath.normpath(posixpath.join(folder, path))
+            place = posixpath.normpath(posixpath.join(directory, path))
             if place.removesuffix(".md") in self._texts:
                 token.attrs[name] = f"{HERE}{place.removesuffix('.md')}{mark}{fragment}"
-            elif not place.startswith("..") and (self.folder / place).is_file():
+            elif not place.startswith("..") and (self.directory / place).is_file():
                 token.attrs[name] = f"{FILES}{place}"
             else:
                 del token.attrs[name]

@@ -36,7 +36,7 @@ class Health(IntEnum):
         return self.name.lower()
 
     @property
-    def is_as_wanted(self) -> bool:
+    def is_in_desired_state(self) -> bool:
         return self in (Health.HEALTHY, Health.HIBERNATED)
 
 
@@ -46,7 +46,7 @@ FIX_MARKERS = ("To fix: ", "Cure: ")
 """Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
 _FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
 """Failures that are retried forever and do not go away by themselves."""
-_NEEDS_SOMEBODY = NEEDS_ACTION | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
+_NEEDS_ATTENTION = NEEDS_ACTION | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
 
 
 @dataclass(frozen=True)
@@ -63,13 +63,13 @@ class Recovery:
 
 @dataclass(frozen=True)
 class Row:
-    """One cluster. ``sentence`` describes its state. ``needs_somebody`` is True if the user must act."""
+    """One cluster. ``sentence`` describes its state. ``needs_attention`` is True if the user must act."""
 
     namespace: str
     name: str
     health: Health
     sentence: str
-    needs_somebody: bool
+    needs_attention: bool
     team: str = ""
     version: str = ""
     members: int = 0
@@ -105,7 +105,7 @@ def row(resource: PostgresqlResource) -> Row:
         name=resource.metadata.name,
         health=health,
         sentence=sentence,
-        needs_somebody=lasting,
+        needs_attention=lasting,
         team=str(spec.get("teamId") or ""),
         version=str(at_path(spec, "postgresql.version") or ""),
         members=int(spec.get("numberOfInstances") or 0),
@@ -157,17 +157,17 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         fails = any(words in message for words in _FAILS_AGAIN)
         if fails or (reason == Reason.BLOCKED and any(marker in message for marker in FIX_MARKERS)):
             return min(health, Health.DEGRADED), message, True
-        return health, message, reason in _NEEDS_SOMEBODY and health is not Health.CHANGING
+        return health, message, reason in _NEEDS_ATTENTION and health is not Health.CHANGING
     return (
         (Health.HIBERNATED, str(conditions["Ready"].get("message")), False) if without_members else (HEALTHY, "", False)
     )
 
 
-def matters(rows: Iterable[Row], *, needing_somebody: bool) -> tuple[Matter, ...]:
+def matters(rows: Iterable[Row], *, needing_attention: bool) -> tuple[Matter, ...]:
     """Group clusters by cause, worst first. Messages that differ only in the cluster name are one cause."""
     causes: dict[str, list[Row]] = {}
     for entry in rows:
-        if not entry.health.is_as_wanted and entry.needs_somebody is needing_somebody:
+        if not entry.health.is_in_desired_state and entry.needs_attention is needing_attention:
             causes.setdefault(entry.sentence.replace(entry.name, "…"), []).append(entry)
     grouped = [
         Matter(sentence if len(same) > 1 else same[0].sentence, min(entry.health for entry in same), tuple(same))
@@ -210,7 +210,7 @@ def _fits(entry: Row, word: str) -> bool:
     field, comparison, value = match.groups()
     if field == "status":
         value = "healthy" if value == "well" else value  # for bookmarks from 0.1.0
-        return not entry.health.is_as_wanted if value == "not-ok" else entry.health.word == value
+        return not entry.health.is_in_desired_state if value == "not-ok" else entry.health.word == value
     present = str(getattr(entry, field)).lower()
     if comparison is None:
         return present == value

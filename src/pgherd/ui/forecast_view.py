@@ -12,7 +12,7 @@ from pgherd.plan.steps import Impact
 from pgherd.ui.lanes import lanes
 
 
-def foretold(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
+def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
     """Steps, their drawing over time, and what could not be seen."""
     steps = ahead.forecast.changes
     members = [instance.name for instance in ahead.planned.observed.instances]

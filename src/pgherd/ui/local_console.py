@@ -31,7 +31,7 @@ async def _serve(options: argparse.Namespace, listener: socket.socket, links: Ca
         you = Person("you", Identity(writes=not options.read_only))
         file = options.link_file
         session = lasting_session(file.with_suffix(".session")) if file else secrets.token_urlsafe(LENGTH)
-        door = OwnBrowser(links(), session, you)
-        await run(Access(application(kube), {host: f"http://{host}" for host in hosts}, door), listener)
+        authenticator = OwnBrowser(links(), session, you)
+        await run(Access(application(kube), {host: f"http://{host}" for host in hosts}, authenticator), listener)
     finally:
         await kube.close()

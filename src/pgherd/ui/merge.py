@@ -38,11 +38,11 @@ def merge_patch(before: Spec, after: Spec) -> dict[str, Any]:
     """Only what differs (RFC 7386): a null removes a field."""
     patch: dict[str, Any] = {key: None for key in before if key not in after}
     for key, value in after.items():
-        former = before.get(key)
-        if isinstance(former, Mapping) and isinstance(value, Mapping):
-            if below := merge_patch(former, value):
+        previous = before.get(key)
+        if isinstance(previous, Mapping) and isinstance(value, Mapping):
+            if below := merge_patch(previous, value):
                 patch[key] = below
-        elif value != former:
+        elif value != previous:
             patch[key] = value
     return patch
 

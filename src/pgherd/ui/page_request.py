@@ -1,6 +1,6 @@
 """The request that a page handler receives, and the page that it returns.
 
-Pages reach the API server only through :attr:`Visit.kube`, which has the user's permissions.
+Pages reach the API server only through :attr:`PageRequest.kube`, which has the user's permissions.
 """
 
 from __future__ import annotations
@@ -74,11 +74,11 @@ class Places:
 
 
 @dataclass(frozen=True)
-class Visit:
+class PageRequest:
     """A user's request. ``kube`` acts as that user. ``kept`` persists between renderings of an open page."""
 
     console: Console
-    request: Request
+    http: Request
     person: Person
     kept: dict[str, Any] = field(default_factory=dict)
 
@@ -89,7 +89,7 @@ class Visit:
     @property
     def session(self) -> Session:
         """The session for the namespace in the URL."""
-        return self.session_in(self.request.path_params["namespace"])
+        return self.session_in(self.http.path_params["namespace"])
 
     def session_in(self, namespace: str) -> Session:
         """Return a session for ``namespace``."""
@@ -98,11 +98,11 @@ class Visit:
     @property
     def key(self) -> Key:
         """The cluster named in the URL."""
-        return Key(self.request.path_params["namespace"], self.request.path_params["name"])
+        return Key(self.http.path_params["namespace"], self.http.path_params["name"])
 
     @cached_property
     def clock(self) -> Clock:
-        return clock_of(unquote(self.request.cookies.get(COOKIE, "")))
+        return clock_of(unquote(self.http.cookies.get(COOKIE, "")))
 
     async def rows(self) -> list[Row]:
         """Return the clusters that the user may see. All displayed counts must be based on these."""
@@ -128,7 +128,7 @@ class Visit:
 
     async def offers(self, namespace: str = "") -> Offers:
         """Return the actions available in a namespace, by default the one in the URL."""
-        namespace = namespace or str(self.request.path_params.get("namespace") or self.kube.namespace)
+        namespace = namespace or str(self.http.path_params.get("namespace") or self.kube.namespace)
         return await self.console.permissions.offers(self.person, self.kube, namespace)
 
     async def archive(self) -> ArchiveContent:
@@ -137,7 +137,7 @@ class Visit:
 
     def query(self, name: str, default: str = "") -> str:
         """Return a query parameter."""
-        return str(self.request.query_params.get(name, default))
+        return str(self.http.query_params.get(name, default))
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from pgherd.forecast.durations import in_words
 from pgherd.history import sentences
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
-from pgherd.ui.page_request import Page, Visit, address
+from pgherd.ui.page_request import Page, PageRequest, address
 
 TEMPLATES = Environment(
     loader=PackageLoader("pgherd.ui"),
@@ -24,7 +24,7 @@ TEMPLATES = Environment(
     lstrip_blocks=True,
 )
 
-UNTOLD = {"status": "", "reason": "", "message": ""}
+NO_CONDITION = {"status": "", "reason": "", "message": ""}
 """A condition that the cluster does not have."""
 TEMPLATES.globals.update(
     sentences=sentences,
@@ -34,7 +34,7 @@ TEMPLATES.globals.update(
     address=address,
     assets=ADDRESS,
     version=__version__,
-    untold=UNTOLD,
+    no_condition=NO_CONDITION,
 )
 
 
@@ -46,24 +46,24 @@ def breakable(name: str) -> Markup:
 TEMPLATES.filters["breakable"] = breakable
 
 
-def whole(visit: Visit, page: Page) -> str:
+def whole(request: PageRequest, page: Page) -> str:
     """Render the complete document."""
-    url = visit.request.url
+    url = request.http.url
     live = f"{url.path}?{url.query}" if url.query else url.path
-    return _render(visit, page, "page.html", main=page.template, live=live if page.live else "")
+    return _render(request, page, "page.html", main=page.template, live=live if page.live else "")
 
 
-def main_part(visit: Visit, page: Page) -> str:
+def main_part(request: PageRequest, page: Page) -> str:
     """Render the part of a page that live updates replace."""
-    return _render(visit, page, page.template)
+    return _render(request, page, page.template)
 
 
-def part(visit: Visit, template: str, **content: Any) -> str:
+def part(request: PageRequest, template: str, **content: Any) -> str:
     """Render a fragment to add to an open page."""
-    return TEMPLATES.get_template(template).render(content, clock=visit.clock)
+    return TEMPLATES.get_template(template).render(content, clock=request.clock)
 
 
-def _render(visit: Visit, page: Page, template: str, **content: Any) -> str:
-    server, path = visit.kube.server.partition("://")[2], visit.request.url.path
-    common = {"clock": visit.clock, "person": visit.person, "server": server, "path": path}
+def _render(request: PageRequest, page: Page, template: str, **content: Any) -> str:
+    server, path = request.kube.server.partition("://")[2], request.http.url.path
+    common = {"clock": request.clock, "person": request.person, "server": server, "path": path}
     return TEMPLATES.get_template(template).render({**common, **page.content, **content})

@@ -1,6 +1,6 @@
 """The console that several people use, as the chart starts it. Its settings are environment variables.
 
-Those of the reference's UI keep their names: ``APP_URL``, ``SERVER_PORT``, ``READ_ONLY_MODE``, ``TARGET_NAMESPACE``.
+Those of the Zalando UI keep their names: ``APP_URL``, ``SERVER_PORT``, ``READ_ONLY_MODE``, ``TARGET_NAMESPACE``.
 """
 
 from __future__ import annotations
@@ -118,9 +118,9 @@ async def _serve(
     try:
         _require_token(kube)
         identities = Identities(kube, settings.impersonation, writes=settings.writes)
-        door = SignIn(settings.origin, Issuer(settings.client), identities)
+        authenticator = SignIn(settings.origin, Issuer(settings.client), identities)
         own = Session(kube, kube.namespace, configuration=settings.configuration) if settings.configuration else None
-        await run(Access(application(kube, settings.namespaces, own), settings.origins, door), listener)
+        await run(Access(application(kube, settings.namespaces, own), settings.origins, authenticator), listener)
     finally:
         await kube.close()
 

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from pgherd.errors import PgherdError
 from pgherd.ui.access import Admission
-from pgherd.ui.page_request import Page, Visit, failure
+from pgherd.ui.page_request import Page, PageRequest, failure
 from pgherd.ui.pages.logs import new_lines
 from pgherd.ui.rendering import main_part, part
 
@@ -28,13 +28,13 @@ async def while_admitted(admission: Admission, stream: AsyncIterator[str]) -> As
         yield text
 
 
-async def renewals(visit: Visit, asked: Callable[[Visit], Awaitable[Page]]) -> AsyncIterator[str]:
+async def renewals(request: PageRequest, handler: Callable[[PageRequest], Awaitable[Page]]) -> AsyncIterator[str]:
     """The main part of the page, again after each change; a failure is shown and the stream goes on."""
-    page = await _page(visit, asked)
+    page = await _page(request, handler)
     last = ""
-    async for _ in visit.console.changes.of(page.about):
-        page = await _page(Visit(visit.console, visit.request, visit.person, visit.kept), asked)
-        body = main_part(visit, page)
+    async for _ in request.console.changes.of(page.about):
+        page = await _page(PageRequest(request.console, request.http, request.person, request.kept), handler)
+        body = main_part(request, page)
         yield QUIET if body == last else event(difference(last, body))
         last = body
 
@@ -46,26 +46,26 @@ def difference(last: str, body: str) -> str:
     """
     if _PART.sub("", last) != _PART.sub("", body):
         return body
-    former = dict(_PART.findall(last))
+    previous = dict(_PART.findall(last))
     return "".join(
         f'<template hx type="partial" hx-target="#{name}" hx-swap="innerMorph">{content}</template>'
         for name, content in _PART.findall(body)
-        if content != former.get(name)
+        if content != previous.get(name)
     )
 
 
-async def _page(visit: Visit, asked: Callable[[Visit], Awaitable[Page]]) -> Page:
+async def _page(request: PageRequest, handler: Callable[[PageRequest], Awaitable[Page]]) -> Page:
     try:
-        return await asked(visit)
+        return await handler(request)
     except PgherdError as error:
         return failure(error)
 
 
-async def log_lines(visit: Visit) -> AsyncIterator[str]:
+async def log_lines(request: PageRequest) -> AsyncIterator[str]:
     """New lines of a cluster's logs."""
     try:
-        async for swap, lines in new_lines(visit):
-            yield event(part(visit, "log_lines.html", swap=swap, lines=lines)) if lines else QUIET
+        async for swap, lines in new_lines(request):
+            yield event(part(request, "log_lines.html", swap=swap, lines=lines)) if lines else QUIET
     except PgherdError as error:
         yield f": {type(error).__name__}\n\n"
 

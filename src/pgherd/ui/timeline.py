@@ -41,7 +41,7 @@ class Mark:
 
 
 @dataclass(frozen=True)
-class TimeLine:
+class Timeline:
     """``start`` and ``end`` are at 0 and 100 percent."""
 
     start: datetime
@@ -52,9 +52,9 @@ class TimeLine:
         return [mark for mark in self.marks if mark.kind == kind]
 
 
-def time_line(
+def timeline(
     content: ArchiveContent, possible: Sequence[Window], chosen: datetime | None, clock: Clock
-) -> TimeLine | None:
+) -> Timeline | None:
     """Lay out the timeline, or return None if nothing is restorable. ``possible`` includes unarchived WAL."""
     if not content.windows:
         return None
@@ -79,12 +79,12 @@ def time_line(
             marks.append(Mark(place(finished), "backup", f"base backup of {clock.minute(finished)}"))
     if chosen is not None and start <= chosen <= end:
         marks.append(Mark(place(chosen), "chosen", clock.second(chosen)))
-    return TimeLine(start, end, (*marks, *(Mark(place(at), "tick", label) for at, label in ticks(start, end, clock))))
+    return Timeline(start, end, (*marks, *(Mark(place(at), "tick", label) for at, label in ticks(start, end, clock))))
 
 
 def gaps(windows: Sequence[Window]) -> Iterable[tuple[datetime, datetime]]:
     """Between two windows WAL is missing, until the next base backup."""
-    return [(former.end, later.start) for former, later in pairwise(windows) if former.end < later.start]
+    return [(previous.end, later.start) for previous, later in pairwise(windows) if previous.end < later.start]
 
 
 def ticks(start: datetime, end: datetime, clock: Clock) -> Iterable[tuple[datetime, str]]:

@@ -56,7 +56,7 @@ from pgherd.observe.parameter_trial import ParameterTrials
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
 from pgherd.plan.windows import OPEN_FOR, with_open_window
-from pgherd.planning.passes import PlannedPass, is_going, plan_pass, plan_tear_down
+from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgherd.planning.passes import session as http_session
 
 
@@ -135,7 +135,7 @@ async def preview_cluster(
             observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
         if scenario.now and isinstance(observed.manifest, Postgresql):
             observed = replace(observed, manifest=with_open_window(observed.manifest, now + OPEN_FOR))
-        if is_going(observed):
+        if is_deleting(observed):
             planned = plan_tear_down(observed, config, now)
         else:
             databases = Databases(access=config.debug.enable_database_access is not False)

@@ -9,48 +9,48 @@ from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
 from pgherd.ui.access_table import Access, access, proposed_login, settings
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 
 logger = logging.getLogger(__name__)
 
 
-async def roles(visit: Visit) -> Page:
+async def roles(request: PageRequest) -> Page:
     """Roles and databases; none of the passwords."""
-    return await _page(visit)
+    return await _page(request)
 
 
-async def password(visit: Visit) -> Page:
+async def password(request: PageRequest) -> Page:
     """Show the page with one role's password revealed."""
-    form = await visit.request.form()
-    return await _page(visit, str(form.get("role", "")))
+    form = await request.http.form()
+    return await _page(request, str(form.get("role", "")))
 
 
-async def _page(visit: Visit, shown: str = "") -> Page:
-    ahead = await preview_cluster(visit.session, visit.key.name, "")
+async def _page(request: PageRequest, shown: str = "") -> Page:
+    ahead = await preview_cluster(request.session, request.key.name, "")
     if ahead.planned.context is None:
-        raise PgherdError(f"{visit.key}: cannot list roles because the manifest is invalid. To fix: edit it")
+        raise PgherdError(f"{request.key}: cannot list roles because the manifest is invalid. To fix: edit it")
     table = access(ahead.planned.context)
-    secret = await _secret(visit, table, shown) if shown else None
+    secret = await _secret(request, table, shown) if shown else None
     role, database = proposed_login(table, shown)
     content = {
-        "key": visit.key,
+        "key": request.key,
         "access": table,
         "shown": shown,
         "secret": secret,
-        "settings": settings(visit.key, role, database),
+        "settings": settings(request.key, role, database),
         "role": role,
-        "offers": await visit.offers(),
+        "offers": await request.offers(),
         "blind": ahead.blind,
     }
-    return Page("access.html", content, visit.key)
+    return Page("access.html", content, request.key)
 
 
-async def _secret(visit: Visit, table: Access, role: str) -> SecretObject:
+async def _secret(request: PageRequest, table: Access, role: str) -> SecretObject:
     """Read the Secret with the user's permissions, and log the access."""
     place = next((row.secret for row in table.roles if row.name == role), "")
     if not place:
-        raise NotFound(f"{visit.key} has no Secret for role {role}", code=404)
+        raise NotFound(f"{request.key} has no Secret for role {role}", code=404)
     namespace, _, name = place.partition("/")
-    secret = await visit.kube.get(SECRETS.at(namespace, name))
-    logger.info("%s: %r was shown the password of role %r", visit.key, visit.person.name, role)
+    secret = await request.kube.get(SECRETS.at(namespace, name))
+    logger.info("%s: %r was shown the password of role %r", request.key, request.person.name, role)
     return secret

@@ -8,21 +8,23 @@ from pgherd.client.views.overview import find, overview
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history
 from pgherd.ui import fleet
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.topology import draw
 
 LAST = 3
 
 
-async def cluster(visit: Visit) -> Page:
+async def cluster(request: PageRequest) -> Page:
     """Show members, endpoints and recent changes."""
-    session, key = visit.session, visit.key
+    session, key = request.session, request.key
     seen, history = await asyncio.gather(overview(session, key.name), read_history(session.kube, key))
-    ways_in = [(pooler["name"], f"{pooler['pods']} pods, read and write", True) for pooler in seen.facts["poolers"][:1]]
+    endpoints = [
+        (pooler["name"], f"{pooler['pods']} pods, read and write", True) for pooler in seen.facts["poolers"][:1]
+    ]
     for service in seen.facts["services"][:2]:
         replicas = service["name"].endswith("-repl")
-        ways_in.append((service["name"], "read only" if replicas else "read and write", not replicas))
-    resource = visit.console.changes.caches.get(POSTGRESQLS, *key)
+        endpoints.append((service["name"], "read only" if replicas else "read and write", not replicas))
+    resource = request.console.changes.caches.get(POSTGRESQLS, *key)
     return Page(
         "cluster.html",
         {
@@ -31,8 +33,8 @@ async def cluster(visit: Visit) -> Page:
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
             "members": seen.members,
-            "offers": await visit.offers(),
-            "drawing": draw(seen.members.rows, ways_in),
+            "offers": await request.offers(),
+            "drawing": draw(seen.members.rows, endpoints),
             "entries": history[-LAST:][::-1],
         },
         key,
@@ -40,15 +42,15 @@ async def cluster(visit: Visit) -> Page:
     )
 
 
-async def history(visit: Visit) -> Page:
+async def history(request: PageRequest) -> Page:
     """Every change, the newest first."""
-    await find(visit.session, visit.key.name)
-    entries = await read_history(visit.kube, visit.key)
+    await find(request.session, request.key.name)
+    entries = await read_history(request.kube, request.key)
     noticed = [entry for entry in entries if entry.noticed]
     pauses = [entry.paused for entry in noticed]
     return Page(
         "history.html",
-        {"key": visit.key, "entries": entries[::-1], "noticed": noticed, "pauses": pauses},
-        visit.key,
+        {"key": request.key, "entries": entries[::-1], "noticed": noticed, "pauses": pauses},
+        request.key,
         live=True,
     )

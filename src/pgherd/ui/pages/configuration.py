@@ -8,25 +8,25 @@ from pgherd.client.views.members import dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.facts.unknown import Unknown
 from pgherd.ui.configuration_table import of_manifest, of_parameters
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 
 
-async def configuration(visit: Visit) -> Page:
+async def configuration(request: PageRequest) -> Page:
     """Show manifest fields and PostgreSQL parameters. The query parameter ``all`` includes unset fields."""
-    resource = await find(visit.session, visit.key.name)
-    members = await read_members(visit.session, visit.key.name)
-    settings = await of_cluster(visit.session)
+    resource = await find(request.session, request.key.name)
+    members = await read_members(request.session, request.key.name)
+    settings = await of_cluster(request.session)
     spec = resource["spec"]
     fields = list(of_manifest(spec, option_defaults(settings.config)))
     written = (spec.get("postgresql") or {}).get("parameters") or {}
-    dynamic = await dynamic_configuration(visit.session, visit.key.name)
+    dynamic = await dynamic_configuration(request.session, request.key.name)
     unread = dynamic.reason if isinstance(dynamic, Unknown) else ""
     told = {} if isinstance(dynamic, Unknown) else (dynamic.get("postgresql") or {}).get("parameters") or {}
     parameters = of_parameters(written, told)
-    text, everything = visit.query("q"), bool(visit.query("all") or visit.query("q"))
+    text, everything = request.query("q"), bool(request.query("all") or request.query("q"))
     shown = [field for field in fields if (everything or field.decided) and field.fits(text)]
     content = {
-        "key": visit.key,
+        "key": request.key,
         "fields": fields,
         "shown": shown,
         "parameters": [parameter for parameter in parameters if parameter.fits(text)],
@@ -35,6 +35,6 @@ async def configuration(visit: Visit) -> Page:
         "query": text,
         "everything": everything,
         "source": settings.source,
-        "offers": await visit.offers(),
+        "offers": await request.offers(),
     }
-    return Page("configuration.html", content, visit.key)
+    return Page("configuration.html", content, request.key)

@@ -10,31 +10,31 @@ from pgherd.errors import PgherdError
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import deletion_preview
-from pgherd.ui.page_request import Page, Visit, go_to
+from pgherd.ui.page_request import Page, PageRequest, go_to
 
 
-async def delete(visit: Visit) -> Page:
+async def delete(request: PageRequest) -> Page:
     """Preview the deletion (GET) or perform it (POST). The UID protects a newer cluster of the same name."""
-    key, mistyped = visit.key, False
-    resource = await find(visit.session, key.name)
-    ahead = await preview_cluster(visit.session, key.name, "")
+    key, mistyped = request.key, False
+    resource = await find(request.session, key.name)
+    ahead = await preview_cluster(request.session, key.name, "")
     options = ahead.config.kubernetes
     confirmation = {
         options.delete_annotation_date_key: f"{datetime.now(UTC):%Y-%m-%d}",
         options.delete_annotation_name_key: key.name,
     }
     confirmation = {name: value for name, value in confirmation.items() if name}
-    if visit.request.method == "POST":
-        form = await visit.request.form()
+    if request.http.method == "POST":
+        form = await request.http.form()
         if form.get("uid") != resource["metadata"]["uid"]:
             raise PgherdError(f"{key} was deleted and recreated since this page was opened. To fix: open it again")
         mistyped = str(form.get("name", "")).strip() != str(key)
         if not mistyped:
             if confirmation:
-                await visit.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": confirmation}})
-            await visit.kube.delete(POSTGRESQLS.at(*key), Preconditions(uid=resource["metadata"]["uid"]))
+                await request.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": confirmation}})
+            await request.kube.delete(POSTGRESQLS.at(*key), Preconditions(uid=resource["metadata"]["uid"]))
             return go_to("/")
     outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}
     status = 422 if mistyped else 200
-    return Page("deletion.html", {**content, "mistyped": mistyped, "offers": await visit.offers()}, key, status)
+    return Page("deletion.html", {**content, "mistyped": mistyped, "offers": await request.offers()}, key, status)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.ui.documentation import HERE, Documentation
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 
 
 class Reader:
@@ -12,9 +12,9 @@ class Reader:
     def __init__(self, documentation: Documentation) -> None:
         self._documentation = documentation
 
-    async def read(self, visit: Visit) -> Page:
+    async def read(self, request: PageRequest) -> Page:
         """Show a page or search results."""
-        path, words = str(visit.request.path_params.get("page", "")), visit.query("q").strip()
+        path, words = str(request.http.path_params.get("page", "")), request.query("q").strip()
         if not words and (url := self._documentation.moved_to(path)):
             return Page("", {}, to=url)
         content = {

@@ -19,43 +19,43 @@ from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.change_preview import Draft, changes, compared, editable, read
-from pgherd.ui.forecast_view import foretold, promise
+from pgherd.ui.forecast_view import forecast_view, promise
 from pgherd.ui.form_fields import groups_of, submitted
 from pgherd.ui.merge import Rebased, rebase
-from pgherd.ui.page_request import Page, Visit, address, go_to
+from pgherd.ui.page_request import Page, PageRequest, address, go_to
 
 NEW = "/new"
 
 
-async def edit(visit: Visit) -> Page:
+async def edit(request: PageRequest) -> Page:
     """The manifest of a cluster. The form that is sent leads to the plan."""
-    resource = await find(visit.session, visit.key.name)
+    resource = await find(request.session, request.key.name)
     text = editable(resource)
-    return await editor(visit, visit.key, Draft(text, begun=text))
+    return await editor(request, request.key, Draft(text, begun=text))
 
 
-async def plan(visit: Visit) -> Page:
+async def plan(request: PageRequest) -> Page:
     """Show the plan for an edited manifest. With ``apply``, apply it unless the stored manifest has changed."""
-    session, key, form = visit.session, visit.key, await visit.request.form()
+    session, key, form = request.session, request.key, await request.http.form()
     draft = _draft(form, key)
     if not draft.usable or draft.manifest is None or "back" in form:
-        return await editor(visit, key, draft, 200 if draft.usable else 422)
+        return await editor(request, key, draft, 200 if draft.usable else 422)
     resource = await find(session, key.name)
     draft, rebased = compared(draft, resource), _rebased(draft, resource)
     patch: dict[str, Any] = {"spec": rebased.patch}
     planned_for = _manifest_of(resource)
     if not patch["spec"]:
         unchanged = "Nothing differs from the cluster's manifest."
-        return await editor(visit, key, replace(draft, remarks=()), notice=unchanged)
+        return await editor(request, key, replace(draft, remarks=()), notice=unchanged)
     if form.get("apply") == planned_for:
         if form.get("when") == "now":
             patch["metadata"] = {"annotations": open_window_annotation()}
-        await visit.kube.patch(POSTGRESQLS.at(*key), patch, version=resource["metadata"]["resourceVersion"])
+        await request.kube.patch(POSTGRESQLS.at(*key), patch, version=resource["metadata"]["resourceVersion"])
         return go_to(address(key, "/history"))
     try:
         ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
     except PgherdError as error:  # the API server's opinion, which may be stricter than ours
-        return await editor(visit, key, draft, 422, notice=str(error))
+        return await editor(request, key, draft, 422, notice=str(error))
     content = {
         "draft": draft,
         "changes": changes(resource, {"spec": rebased.spec}),
@@ -63,9 +63,9 @@ async def plan(visit: Visit) -> Page:
         "planned_for": planned_for,
         "moved": "apply" in form,
         "action": address(key, "/plan"),
-        "offers": await visit.offers(),
+        "offers": await request.offers(),
     }
-    return Page("plan.html", {**foretold(key, ahead), **content})
+    return Page("plan.html", {**forecast_view(key, ahead), **content})
 
 
 def _manifest_of(resource: Object) -> str:
@@ -73,45 +73,45 @@ def _manifest_of(resource: Object) -> str:
     return f"{resource['metadata']['uid']}/{resource['metadata']['generation']}"
 
 
-async def new(visit: Visit) -> Page:
+async def new(request: PageRequest) -> Page:
     """A manifest to begin with."""
-    return await editor(visit, None, Draft(example(visit.query("namespace") or await visit.home())))
+    return await editor(request, None, Draft(example(request.query("namespace") or await request.home())))
 
 
-async def create(visit: Visit) -> Page:
+async def create(request: PageRequest) -> Page:
     """Show the plan for a new cluster. With ``apply``, create it."""
-    form = await visit.request.form()
+    form = await request.http.form()
     draft = _draft(form, None)
     if not draft.usable or draft.manifest is None or "back" in form:
-        return await editor(visit, None, draft, 200 if draft.usable else 422)
+        return await editor(request, None, draft, 200 if draft.usable else 422)
     metadata = draft.manifest["metadata"]
-    key = Key(str(metadata.get("namespace") or visit.kube.namespace), str(metadata["name"]))
+    key = Key(str(metadata.get("namespace") or request.kube.namespace), str(metadata["name"]))
     manifest = {**draft.manifest, "metadata": {**metadata, "namespace": key.namespace}}
     if "apply" in form:
-        await visit.kube.create(POSTGRESQLS, manifest, manager=CONSOLE)
+        await request.kube.create(POSTGRESQLS, manifest, manager=CONSOLE)
         return go_to(address(key))
-    return await creation(visit, key, manifest, draft)
+    return await creation(request, key, manifest, draft)
 
 
-async def creation(visit: Visit, key: Key, manifest: Mapping[str, Any], draft: Draft) -> Page:
+async def creation(request: PageRequest, key: Key, manifest: Mapping[str, Any], draft: Draft) -> Page:
     """The plan of a cluster that does not exist yet."""
-    if await visit.kube.find(POSTGRESQLS.at(*key)) is not None:
+    if await request.kube.find(POSTGRESQLS.at(*key)) is not None:
         taken = f"{key} exists already. Choose another name, or edit that one."
-        return await editor(visit, None, draft, 409, notice=taken)
+        return await editor(request, None, draft, 409, notice=taken)
     try:
-        ahead = await preview_cluster(visit.session_in(key.namespace), key.name, "", Scenario(manifest=manifest))
+        ahead = await preview_cluster(request.session_in(key.namespace), key.name, "", Scenario(manifest=manifest))
     except PgherdError as error:
-        return await editor(visit, None, draft, 422, notice=str(error))
+        return await editor(request, None, draft, 422, notice=str(error))
     content = {"draft": draft, "changes": changes(None, manifest), "planned_for": "", "moved": False, "action": NEW}
     content["collisions"] = ()
-    return Page("plan.html", {**foretold(key, ahead), **content, "offers": await visit.offers(key.namespace)})
+    return Page("plan.html", {**forecast_view(key, ahead), **content, "offers": await request.offers(key.namespace)})
 
 
-async def check(visit: Visit) -> dict[str, Any]:
+async def check(request: PageRequest) -> dict[str, Any]:
     """Validate while the user types. Returns the updated text, its findings and the client impact."""
-    key = visit.key if "name" in visit.request.path_params else None
-    draft = _draft(await visit.request.form(), key)
-    resource = await find(visit.session, key.name) if key and draft.usable else None
+    key = request.key if "name" in request.http.path_params else None
+    draft = _draft(await request.http.form(), key)
+    resource = await find(request.session, key.name) if key and draft.usable else None
     if resource is not None:
         draft = compared(draft, resource)
     answer: dict[str, Any] = {
@@ -128,22 +128,24 @@ async def check(visit: Visit) -> dict[str, Any]:
     }
     if draft.usable and draft.manifest is not None:
         try:
-            answer["sentence"] = await _consequence(visit, draft, resource)
+            answer["sentence"] = await _consequence(request, draft, resource)
         except PgherdError as error:
             answer["sentence"], answer["usable"] = str(error), False
     return answer
 
 
-async def _consequence(visit: Visit, draft: Draft, resource: Object | None) -> str:
+async def _consequence(request: PageRequest, draft: Draft, resource: Object | None) -> str:
     """Summarise the client impact. ``resource`` is None for a new cluster."""
     if resource is None:
         metadata = (draft.manifest or {}).get("metadata") or {}
-        place = Key(str(metadata.get("namespace") or visit.kube.namespace), str(metadata.get("name")))
+        place = Key(str(metadata.get("namespace") or request.kube.namespace), str(metadata.get("name")))
         return f"{place} can be created with this manifest."
     patch = _rebased(draft, resource).patch
     if not patch:
         return "Nothing differs from the cluster's manifest."
-    ahead: ClusterPreview = await preview_cluster(visit.session, visit.key.name, "", Scenario(patch={"spec": patch}))
+    ahead: ClusterPreview = await preview_cluster(
+        request.session, request.key.name, "", Scenario(patch={"spec": patch})
+    )
     return promise(ahead.forecast)
 
 
@@ -164,19 +166,19 @@ def _draft(form: Mapping[str, Any], key: Key | None) -> Draft:
     return replace(draft, begun=str(form.get("begun", "")).replace("\r\n", "\n"))
 
 
-async def editor(visit: Visit, key: Key | None, draft: Draft, status: int = 200, notice: str = "") -> Page:
+async def editor(request: PageRequest, key: Key | None, draft: Draft, status: int = 200, notice: str = "") -> Page:
     """Show the editor. ``key`` is None for a new cluster."""
-    namespace = key.namespace if key else await visit.home()
-    groups = groups_of(draft.text, await _defaults(visit, namespace), new=key is None)
+    namespace = key.namespace if key else await request.home()
+    groups = groups_of(draft.text, await _defaults(request, namespace), new=key is None)
     content: dict[str, Any] = {"key": key, "draft": draft, "notice": notice, "groups": groups}
-    content["offers"] = await visit.offers(namespace)
+    content["offers"] = await request.offers(namespace)
     return Page("edit.html", {**content, "action": address(key, "/plan") if key else NEW}, status=status)
 
 
-async def _defaults(visit: Visit, namespace: str) -> Mapping[str, tuple[str, str]]:
+async def _defaults(request: PageRequest, namespace: str) -> Mapping[str, tuple[str, str]]:
     """Return the defaults from the operator's configuration, or none if it cannot be read."""
     with suppress(PgherdError):
-        settings = await of_cluster(visit.session_in(namespace))
+        settings = await of_cluster(request.session_in(namespace))
         return option_defaults(settings.config) if settings.obj else {}
     return {}
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
 from pgherd.client.views.overview import find
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 
 TAIL = 300
 """Lines initially read from each pod."""
@@ -40,35 +40,35 @@ class Filter:
         return [line for line in lines if self.fits(line)]
 
 
-async def logs(visit: Visit) -> Page:
+async def logs(request: PageRequest) -> Page:
     """The last lines."""
-    await find(visit.session, visit.key.name)
-    wanted, pods = _filter(visit), await sources(visit.session, visit.key.name)
-    lines, silent = await last_lines(visit.session, _chosen(wanted, pods), TAIL)
+    await find(request.session, request.key.name)
+    wanted, pods = _filter(request), await sources(request.session, request.key.name)
+    lines, silent = await last_lines(request.session, _chosen(wanted, pods), TAIL)
     shown = wanted.of(lines)[-AT_FIRST:]
-    content = {"key": visit.key, "lines": shown, "silent": silent, "sources": pods, "filter": wanted}
-    return Page("logs.html", {**content, "all": len(lines)}, visit.key, live=True)
+    content = {"key": request.key, "lines": shown, "silent": silent, "sources": pods, "filter": wanted}
+    return Page("logs.html", {**content, "all": len(lines)}, request.key, live=True)
 
 
-async def new_lines(visit: Visit) -> AsyncIterator[tuple[str, list[LogLine]]]:
+async def new_lines(request: PageRequest) -> AsyncIterator[tuple[str, list[LogLine]]]:
     """``innerHTML`` with the last lines first, then ``beforeend`` with new ones; empty lists keep the stream open.
 
     So a page that was away for a while misses nothing.
     """
-    wanted = _filter(visit)
-    chosen = _chosen(wanted, await sources(visit.session, visit.key.name))
+    wanted = _filter(request)
+    chosen = _chosen(wanted, await sources(request.session, request.key.name))
     begin = asyncio.Event()
     gathered: list[LogLine] = []
 
     async def gather() -> None:
-        async for line in follow(visit.session, chosen):
+        async for line in follow(request.session, chosen):
             gathered.append(line)
             del gathered[:-MOST]
             begin.set()
 
     reading = asyncio.create_task(gather())
     try:
-        lines, _ = await last_lines(visit.session, chosen, TAIL)
+        lines, _ = await last_lines(request.session, chosen, TAIL)
         yield "innerHTML", wanted.of(lines)[-AT_FIRST:]
         shown, sent = set(lines), time.monotonic()
         gathered[:] = [line for line in gathered if line not in shown]
@@ -93,8 +93,8 @@ async def _either(event: asyncio.Event, task: asyncio.Task[None]) -> None:
         waiting.cancel()
 
 
-def _filter(visit: Visit) -> Filter:
-    return Filter(visit.query("level"), visit.query("text"), visit.query("source"))
+def _filter(request: PageRequest) -> Filter:
+    return Filter(request.query("level"), request.query("text"), request.query("source"))
 
 
 def _chosen(wanted: Filter, pods: Mapping[str, str]) -> dict[str, str]:

@@ -14,8 +14,8 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.ui.forecast_view import foretold
-from pgherd.ui.page_request import Page, Visit, address, go_to
+from pgherd.ui.forecast_view import forecast_view
+from pgherd.ui.page_request import Page, PageRequest, address, go_to
 
 
 @dataclass(frozen=True)
@@ -45,17 +45,17 @@ OPERATIONS: Mapping[str, Operation] = {
 }
 
 
-async def operation(visit: Visit) -> Page:
+async def operation(request: PageRequest) -> Page:
     """Preview the operation (GET) or request it (POST)."""
-    word = visit.request.path_params["action"]
+    word = request.http.path_params["action"]
     if word not in OPERATIONS:
-        raise NotFound(f"there is no page {visit.request.url.path}", code=404)
-    session, key, wanted = visit.session, visit.key, OPERATIONS[word]
+        raise NotFound(f"there is no page {request.http.url.path}", code=404)
+    session, key, wanted = request.session, request.key, OPERATIONS[word]
     await find(session, key.name)
-    value = visit.query(wanted.argument) if wanted.argument else ""
+    value = request.query(wanted.argument) if wanted.argument else ""
     choices = _choices(await read_members(session, key.name), wanted) if wanted.argument in ("to", "member") else []
     content = {"key": key, "word": word, "operation": wanted, "value": value, "choices": choices}
-    content["offers"] = await visit.offers()
+    content["offers"] = await request.offers()
     option = "--to " if wanted.argument == "to" else ""
     content["command"] = " ".join(
         filter(None, (f"pgherd {word} {key.name}", value and option + value, f"-n {key.namespace}"))
@@ -65,11 +65,11 @@ async def operation(visit: Visit) -> Page:
     manifest = requests.operation_manifest(
         session, key.name, word.capitalize(), {wanted.argument: value} if value else {}
     )
-    if visit.request.method == "POST":
+    if request.http.method == "POST":
         await requests.request(session, key.name, manifest)
         return go_to(address(key, "/history"))
     ahead = await preview_cluster(session, key.name, "", Scenario(operation=requests.as_operation(manifest)))
-    return Page("operation.html", {**content, **foretold(key, ahead)}, key)
+    return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)
 
 
 def _choices(members: Members, wanted: Operation) -> list[str]:
@@ -78,28 +78,28 @@ def _choices(members: Members, wanted: Operation) -> list[str]:
     return [row.name for row in members.rows if not (replicas_only and row.leads)]
 
 
-async def now(visit: Visit) -> Page:
+async def now(request: PageRequest) -> Page:
     """Preview (GET) or start (POST) the changes that wait for a maintenance window or rollout slot."""
-    session, key = visit.session, visit.key
-    if visit.request.method == "POST":
+    session, key = request.session, request.key
+    if request.http.method == "POST":
         await open_window(session, await find(session, key.name))
         return go_to(address(key, "/history"))
     ahead = await preview_cluster(session, key.name, "", Scenario(now=True))
     content: dict[str, Any] = {"word": "now", "operation": Operation("Proceed", "Pending changes run immediately.")}
-    content |= {"value": "", "choices": [], "offers": await visit.offers()}
+    content |= {"value": "", "choices": [], "offers": await request.offers()}
     content["command"] = f"pgherd now {key.name} -n {key.namespace}"
-    return Page("operation.html", {**content, **foretold(key, ahead)}, key)
+    return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)
 
 
-async def wake(visit: Visit) -> Page:
+async def wake(request: PageRequest) -> Page:
     """The steps that start a hibernated cluster."""
-    session, key = visit.session, visit.key
+    session, key = request.session, request.key
     patch = {"spec": {"hibernated": None}}
-    if visit.request.method == "POST":
+    if request.http.method == "POST":
         await change(session.kube, POSTGRESQLS.at(*key), patch, await find(session, key.name))
         return go_to(address(key))
     ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
     content: dict[str, Any] = {"word": "wake", "operation": Operation("Wake", "The members start with their data.")}
-    content |= {"value": "", "choices": [], "offers": await visit.offers()}
+    content |= {"value": "", "choices": [], "offers": await request.offers()}
     content["command"] = f"pgherd wake {key.name} -n {key.namespace}"
-    return Page("operation.html", {**content, **foretold(key, ahead)}, key)
+    return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)

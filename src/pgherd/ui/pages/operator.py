@@ -18,37 +18,37 @@ from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
 from pgherd.ui import fleet
 from pgherd.ui.configuration_table import Setting, of_options
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 
 READ = Right("list", OPERATOR_CONFIGURATIONS)
-FROM_NOBODY = (Origin.BUILT_IN, Origin.SCHEMA_DEFAULT)
+DEFAULT_ORIGINS = (Origin.BUILT_IN, Origin.SCHEMA_DEFAULT)
 
 
-async def operator(visit: Visit) -> Page:
+async def operator(request: PageRequest) -> Page:
     """Show the leader, its queue, waiting clusters and installation problems."""
-    rows = await visit.rows()
-    home = Session(visit.kube, visit.kube.namespace)
+    rows = await request.rows()
+    home = Session(request.kube, request.kube.namespace)
     content: dict[str, Any] = {"states": [], "problem": "", "source": "", "remarks": []}
     try:
-        settings = await _settings(visit)
+        settings = await _settings(request)
         content |= {"source": settings.source, "remarks": _remarks(settings)}
-        states = await operators(Session(visit.kube, settings.namespace or home.namespace))
+        states = await operators(Session(request.kube, settings.namespace or home.namespace))
         # The operator's answers reveal clusters in all namespaces.
-        counts = (await visit.places()).everywhere
+        counts = (await request.places()).everywhere
         content["states"] = states if counts else [replace(state, answers={}) for state in states]
     except PgherdError as error:
         content["problem"] = str(error)
     waiting = [row for row in rows if row.waits]
-    content |= {"waiting": fleet.matters(waiting, needing_somebody=False), "count": len(waiting)}
+    content |= {"waiting": fleet.matters(waiting, needing_attention=False), "count": len(waiting)}
     checks = [] if content["problem"] else await _checks(home)
     return Page("operator.html", {**content, "checks": checks}, live=True)
 
 
-async def _settings(visit: Visit) -> Settings:
+async def _settings(request: PageRequest) -> Settings:
     """Read the operator's settings. Raises Forbidden instead of falling back to defaults that may be wrong."""
-    if not await visit.console.permissions.allowed(visit.person, visit.kube, READ):
+    if not await request.console.permissions.allowed(request.person, request.kube, READ):
         raise Forbidden(f"viewing the operator's configuration needs the right to {READ}", code=403)
-    return await of_cluster(Session(visit.kube, visit.kube.namespace))
+    return await of_cluster(Session(request.kube, request.kube.namespace))
 
 
 async def _checks(session: Session) -> list[Any]:
@@ -63,12 +63,12 @@ def _remarks(settings: Settings) -> list[str]:
     return [*map(str, notices(settings.config, settings.content)), *settings.remarks]
 
 
-async def options(visit: Visit) -> Page:
+async def options(request: PageRequest) -> Page:
     """Every option with its effective value, who decides it, and what a change would cost all clusters."""
-    settings = await _settings(visit)
-    origins = {path: origin for path, origin in settings.config.origins.items() if origin not in FROM_NOBODY}
+    settings = await _settings(request)
+    origins = {path: origin for path, origin in settings.config.origins.items() if origin not in DEFAULT_ORIGINS}
     fields: list[Setting] = list(of_options(option_defaults(settings.config), frozenset(origins)))
-    text, everything = visit.query("q"), bool(visit.query("all") or visit.query("q"))
+    text, everything = request.query("q"), bool(request.query("all") or request.query("q"))
     shown = [field for field in fields if (everything or field.decided) and field.fits(text)]
     content = {"fields": fields, "shown": shown, "query": text, "everything": everything}
     return Page("options.html", {**content, "source": settings.source, "remarks": _remarks(settings)})

@@ -18,51 +18,51 @@ from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.ui import fleet
 from pgherd.ui.change_preview import Draft
-from pgherd.ui.page_request import Page, Visit
+from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.pages.editor import creation
-from pgherd.ui.timeline import base_of, gaps, time_line
+from pgherd.ui.timeline import base_of, gaps, timeline
 
 SHOWN = 200
 SHIFT = re.compile(r"-?\d{1,5}")
 STEPS = (("-1 min", -60), ("-1 s", -1), ("+1 s", 1), ("+1 min", 60))
 
 
-async def recovery(visit: Visit) -> Page:
+async def recovery(request: PageRequest) -> Page:
     """Show the restorable windows, gaps, base backups and the selected time."""
-    resource = await find(visit.session, visit.key.name)
+    resource = await find(request.session, request.key.name)
     status = resource.get("status") or {}
     conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
-    content: dict[str, Any] = {"key": visit.key, "conditions": conditions, "problem": "", "archive": None}
-    content["offers"] = await visit.offers()
+    content: dict[str, Any] = {"key": request.key, "conditions": conditions, "problem": "", "archive": None}
+    content["offers"] = await request.offers()
     try:
-        archive = await visit.archive()
+        archive = await request.archive()
     except PgherdError as error:
-        return Page("recovery.html", {**content, "problem": str(error)}, visit.key)
+        return Page("recovery.html", {**content, "problem": str(error)}, request.key)
     if archive.windows is None:
-        return Page("recovery.html", {**content, "problem": _of_walg(visit, archive)}, visit.key)
-    choice = _choice(visit, archive, archive.windows, conditions)
-    return Page("recovery.html", {**content, "archive": archive, **choice}, visit.key)
+        return Page("recovery.html", {**content, "problem": _of_walg(request, archive)}, request.key)
+    choice = _choice(request, archive, archive.windows, conditions)
+    return Page("recovery.html", {**content, "archive": archive, **choice}, request.key)
 
 
-def _of_walg(visit: Visit, archive: ArchiveContent) -> str:
+def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
     """Describe an archive that WAL-G manages."""
-    newest = f", the newest of {visit.clock.minute(visit.clock.read(archive.backups[-1]['finished']))}"
+    newest = f", the newest of {request.clock.minute(request.clock.read(archive.backups[-1]['finished']))}"
     found = f"WAL-G has {len(archive.backups)} base backups{newest if archive.backups else ''}"
     return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
 def _choice(
-    visit: Visit, archive: ArchiveContent, stored: Sequence[Window], conditions: Mapping[str, Any]
+    request: PageRequest, archive: ArchiveContent, stored: Sequence[Window], conditions: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Build the view model for the time in the URL, or for the latest restorable time."""
-    clock, text, refusal = visit.clock, visit.query("at"), ""
+    clock, text, refusal = request.clock, request.query("at"), ""
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     windows = with_newest(stored, clock.now) if works else stored
     last = windows[-1].end if windows else None
     chosen = last.replace(microsecond=0) if last else None
     try:
         if text:
-            shift = visit.query("by")  # from the arrow keys, counted from what was typed
+            shift = request.query("by")  # from the arrow keys, counted from what was typed
             chosen = clock.read(text) + timedelta(seconds=int(shift) if SHIFT.fullmatch(shift) else 0)
             require(chosen, windows)
     except PgherdError as error:
@@ -73,13 +73,13 @@ def _choice(
         "text": text if refusal else "",
         "refusal": refusal,
         "steps": [(label, clock.written(chosen + timedelta(seconds=by))) for label, by in STEPS] if chosen else [],
-        "other": _other(chosen) if chosen and clock.comes_twice(chosen) else None,
+        "other": _other(chosen) if chosen and clock.is_ambiguous(chosen) else None,
         "base": base,
         "replay": chosen - base if base and chosen else None,
-        "line": time_line(archive, windows, chosen, clock),
+        "line": timeline(archive, windows, chosen, clock),
         "until_now": works,
         "gaps": gaps(stored),
-        "name": visit.query("as") or name_of_copy(visit.key.name, "-then"),
+        "name": request.query("as") or name_of_copy(request.key.name, "-then"),
     }
 
 
@@ -90,26 +90,26 @@ def _other(moment: datetime) -> datetime:
     return same[0] if same[1].timestamp() == moment.timestamp() else same[1]
 
 
-async def restore(visit: Visit) -> Page:
+async def restore(request: PageRequest) -> Page:
     """Show the plan for a new cluster or a temporary clone at the selected time."""
-    form = await visit.request.form()
+    form = await request.http.form()
     moment, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
-    require(moment, await restorable_with(visit.session, visit.key.name, moment))
-    resource = with_archived_version(await find(visit.session, visit.key.name), await visit.archive())
-    usual = name_of_copy(visit.key.name, "-then")
+    require(moment, await restorable_with(request.session, request.key.name, moment))
+    resource = with_archived_version(await find(request.session, request.key.name), await request.archive())
+    usual = name_of_copy(request.key.name, "-then")
     if "look" in form:
-        chosen = default_clone_name(visit.key.name) if name in ("", usual) else name
-        manifest = clone_manifest(resource, moment, chosen, visit.clock.now + DEFAULT_TTL)
+        chosen = default_clone_name(request.key.name) if name in ("", usual) else name
+        manifest = clone_manifest(resource, moment, chosen, request.clock.now + DEFAULT_TTL)
     else:
         manifest = restore_manifest(resource, moment, name or usual)
     draft = Draft(dump(manifest), manifest)
-    return await creation(visit, Key(visit.key.namespace, manifest["metadata"]["name"]), manifest, draft)
+    return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 
 
-async def all_recoveries(visit: Visit) -> Page:
+async def all_recoveries(request: PageRequest) -> Page:
     """List all clusters by recoverability, worst first."""
-    rows = await visit.rows()
-    fitting = fleet.search(rows, visit.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
+    rows = await request.rows()
+    fitting = fleet.search(rows, request.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
     safe = sum(row.recovery.rank == fleet.SAFE for row in rows)
-    content = {"all": rows, "shown": fitting[:SHOWN], "found": fitting, "safe": safe, "query": visit.query("q")}
+    content = {"all": rows, "shown": fitting[:SHOWN], "found": fitting, "safe": safe, "query": request.query("q")}
     return Page("recoveries.html", content, live=True)

@@ -33,14 +33,14 @@ class Cookies:
     _key: OctKey = field(default_factory=lambda: OctKey.import_key(secrets.token_bytes(32)), repr=False)
 
     def session(self, request: Request) -> str:
-        """The value that :meth:`let_in` gave; empty without one."""
+        """The value that :meth:`set_session` gave; empty without one."""
         return request.cookies.get(self._name(SESSION), "")
 
-    def let_in(self, answer: Response, value: str) -> None:
+    def set_session(self, answer: Response, value: str) -> None:
         """Set the session cookie, which lasts until the browser is closed."""
         self._set(answer, SESSION, value)
 
-    def let_out(self, answer: Response) -> None:
+    def clear_session(self, answer: Response) -> None:
         """Forget the session."""
         self._set(answer, SESSION, "", 0)
 

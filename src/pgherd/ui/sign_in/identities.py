@@ -18,14 +18,14 @@ from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.identity import Identity
 from pgherd.ui.permissions import Person
-from pgherd.ui.sign_in.issuer import EMAIL, Proof
+from pgherd.ui.sign_in.issuer import EMAIL, IdToken
 
-ANYBODY = "pgherd-person"
+SHARED_USER = "pgherd-person"
 """Shared name of the users who are not listed individually. Their permissions come from groups."""
 GROUP = "authentication.k8s.io"
 VERSIONS = ("v1", "v1beta1")
 """Versions of SelfSubjectReview. Kubernetes 1.28 and newer serve the first, 1.27 at most the second."""
-OF_KUBERNETES = "system:"
+SYSTEM_PREFIX = "system:"
 
 
 @dataclass(frozen=True)
@@ -38,10 +38,10 @@ class Impersonation:
 
     def __post_init__(self) -> None:
         """Raise PgherdError for names reserved by Kubernetes."""
-        if forbidden := sorted(name for name in self.users | self.groups if name.startswith(OF_KUBERNETES)):
+        if forbidden := sorted(name for name in self.users | self.groups if name.startswith(SYSTEM_PREFIX)):
             raise PgherdError(f"{', '.join(forbidden)}: users and groups of Kubernetes itself are not impersonated")
 
-    def identity(self, proof: Proof, *, writes: bool) -> Identity:
+    def identity(self, proof: IdToken, *, writes: bool) -> Identity:
         """Raises Forbidden when nothing that the token proves is listed."""
         login = proof.login(self.claim)
         groups = tuple(group for group in proof.groups if group in self.groups)
@@ -52,7 +52,7 @@ class Impersonation:
                 "impersonate.groups",
                 code=403,
             )
-        return Identity(user=login if login in self.users else ANYBODY, groups=groups, login=login, writes=writes)
+        return Identity(user=login if login in self.users else SHARED_USER, groups=groups, login=login, writes=writes)
 
 
 class Identities:
@@ -63,7 +63,7 @@ class Identities:
         self._impersonation = impersonation
         self._writes = writes
 
-    async def person(self, proof: Proof) -> Person:
+    async def person(self, proof: IdToken) -> Person:
         """Identify a user. Raises Forbidden if neither their token nor impersonation can be used."""
         if name := await self._known(proof.token):
             return Person(name, Identity(token=proof.token, writes=self._writes), signed_in=True)

@@ -30,7 +30,7 @@ EMAIL = "email"
 
 
 @dataclass(frozen=True)
-class Proof:
+class IdToken:
     """An id token whose signature and claims were checked. ``refresh`` gets the next one, where the issuer gave it."""
 
     token: Secret
@@ -86,25 +86,25 @@ class Issuer:
 
     async def begin(self, request: Request, back: str) -> Response:
         """Redirect to the issuer. Stores the state for :meth:`finish` in ``request.session``."""
-        with self._told():
+        with self._translate_errors():
             await self._metadata()
             answer: Response = await self._app.authorize_redirect(request, back)
             return answer
 
-    async def finish(self, request: Request) -> Proof:
+    async def finish(self, request: Request) -> IdToken:
         """Exchange the authorization code for a verified ID token."""
-        with self._told():
+        with self._translate_errors():
             await self._metadata()
             answer = await self._app.authorize_access_token(request, claims_options=self._claims(), leeway=LEEWAY)
             if "userinfo" not in answer:
                 raise Forbidden("the issuer returned no ID token. To fix: add the scope openid", code=403)
             return _proof(answer, answer["userinfo"])
 
-    async def renew(self, proof: Proof) -> Proof | None:
+    async def renew(self, proof: IdToken) -> IdToken | None:
         """Refresh the ID token. Returns None if the user must sign in again."""
         if proof.refresh is None:
             return None
-        with self._told():
+        with self._translate_errors():
             await self._metadata()
             try:
                 # Without a scope it is what was granted, which may be less than was asked for.
@@ -120,10 +120,10 @@ class Issuer:
                 raise Forbidden("the issuer renewed the sign-in of another person", code=403)
             return _proof({"refresh_token": proof.refresh.reveal(), **answer}, claims)
 
-    async def farewell(self) -> str:
+    async def sign_out_url(self) -> str:
         """Return the issuer's sign-out URL, or an empty string if it has none or is unreachable."""
         try:
-            with self._told():
+            with self._translate_errors():
                 page = (await self._metadata()).get("end_session_endpoint")
         except PgherdError:
             return ""
@@ -145,7 +145,7 @@ class Issuer:
         }
 
     @contextmanager
-    def _told(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except HTTPError as error:
@@ -155,6 +155,6 @@ class Issuer:
             raise Forbidden(f"the sign-in was refused: {said}", code=403) from None
 
 
-def _proof(answer: Mapping[str, Any], claims: Mapping[str, Any]) -> Proof:
+def _proof(answer: Mapping[str, Any], claims: Mapping[str, Any]) -> IdToken:
     refresh = answer.get("refresh_token")
-    return Proof(Secret(answer["id_token"]), dict(claims), Secret(refresh) if refresh else None)
+    return IdToken(Secret(answer["id_token"]), dict(claims), Secret(refresh) if refresh else None)

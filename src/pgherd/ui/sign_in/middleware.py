@@ -62,7 +62,7 @@ class SignIn:
                 return await self._leave(request)
         except Forbidden as error:
             # To switch accounts, the user must sign out at the issuer.
-            return _notice("You are not signed in", str(error), 403, await self._issuer.farewell())
+            return _notice("You are not signed in", str(error), 403, await self._issuer.sign_out_url())
         except PgherdError as error:
             return _notice("You are not signed in", str(error), 502)
         return PlainTextResponse(ENDED, 401)
@@ -119,7 +119,7 @@ class SignIn:
         person = await self._identities.person(proof)
         answer = RedirectResponse(to, 303)
         self._cookies.finish(answer, state)
-        self._cookies.let_in(answer, self._sessions.open(proof, person))
+        self._cookies.set_session(answer, self._sessions.open(proof, person))
         return answer
 
     async def _sign_out(self, key: str) -> Response:
@@ -128,12 +128,12 @@ class SignIn:
             "You have signed out",
             "You may still be signed in at the identity provider, which then asks for no password.",
             200,
-            await self._issuer.farewell(),
+            await self._issuer.sign_out_url(),
         )
-        self._cookies.let_out(answer)
+        self._cookies.clear_session(answer)
         return answer
 
 
-def _notice(title: str, text: str, status: int, farewell: str = "") -> HTMLResponse:
-    content = TEMPLATES.get_template("sign_in.html").render(title=title, text=text, farewell=farewell)
+def _notice(title: str, text: str, status: int, sign_out_url: str = "") -> HTMLResponse:
+    content = TEMPLATES.get_template("sign_in.html").render(title=title, text=text, sign_out_url=sign_out_url)
     return HTMLResponse(content, status)

@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass, field
 
 from pgherd.ui.permissions import Person
-from pgherd.ui.sign_in.issuer import Proof
+from pgherd.ui.sign_in.issuer import IdToken
 
 LONGEST = 12 * 3600.0
 """Maximum session length in seconds, regardless of token renewals."""
@@ -18,7 +18,7 @@ LONGEST = 12 * 3600.0
 class Session:
     """One browser. ``proof`` and ``person`` change together, when the issuer gives a new token."""
 
-    proof: Proof
+    proof: IdToken
     person: Person
     ends: float = field(default_factory=lambda: time.time() + LONGEST)
     renewing: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -36,7 +36,7 @@ class Sessions:
     def __init__(self) -> None:
         self._sessions: dict[str, Session] = {}
 
-    def open(self, proof: Proof, person: Person) -> str:
+    def open(self, proof: IdToken, person: Person) -> str:
         """Create a session and return its cookie value. Also removes expired sessions."""
         now = time.time()
         self._sessions = {key: session for key, session in self._sessions.items() if session.ends > now}

@@ -71,12 +71,12 @@ function tell() {
     link.addEventListener("click", (event) => { event.preventDefault(); show(remark.line); });
     item.append(link, ` ${remark.text} `);
     if (remark.instead) {
-      const cure = document.createElement("button");
-      cure.type = "button";
-      cure.className = "small";
-      cure.textContent = `Write ${remark.instead}`;
-      cure.addEventListener("click", () => write(remark));
-      item.append(cure);
+      const fix = document.createElement("button");
+      fix.type = "button";
+      fix.className = "small";
+      fix.textContent = `Write ${remark.instead}`;
+      fix.addEventListener("click", () => write(remark));
+      item.append(fix);
     }
     return item;
   }));

@@ -35,7 +35,7 @@ PREFIXES = frozenset({"status", "config", "clusters", "workers", "databases"})
 RELAYED = "X-Pgherd-Relayed"
 """Header that marks a forwarded request, so that it is not forwarded again."""
 LONGEST = 60.0
-"""Seconds for an answer, as in the reference."""
+"""Seconds for an answer, as in the Zalando operator."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class Leadership:
 
 
 @dataclass(frozen=True)
-class ReferenceApi:
+class ZalandoApi:
     """``answer`` gives JSON for each path below :data:`PREFIXES`."""
 
     clusters: Clusters
@@ -87,7 +87,7 @@ class ReferenceApi:
 
     def _status(self) -> dict[str, Any]:
         return {
-            "LastSyncTime": int(self.clusters.controller.counters.looked_at_all),
+            "LastSyncTime": int(self.clusters.controller.counters.resynced_at),
             "Clusters": sum(1 for _ in self.clusters.resources()),
             "WorkerQueueSize": self.workers.queue_sizes(),
         }

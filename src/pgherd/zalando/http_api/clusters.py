@@ -35,13 +35,13 @@ class Clusters:
         caches = self.controller.observer.caches
         for key in caches.clusters():
             resource = caches.get(POSTGRESQLS, *key)
-            if resource is not None and self.controller.mine(resource):
+            if resource is not None and self.controller.is_managed(resource):
                 yield resource
 
     def resource(self, key: Key) -> PostgresqlResource:
         """Raises NotFound."""
         resource = self.controller.observer.caches.get(POSTGRESQLS, *key)
-        if resource is None or not self.controller.mine(resource):
+        if resource is None or not self.controller.is_managed(resource):
             raise NotFound(f"there is no cluster {key}")
         return resource
 
@@ -81,7 +81,7 @@ class Clusters:
         ]
 
     async def objects(self, resource: PostgresqlResource) -> dict[str, Any]:
-        """The Kubernetes objects that the reference shows, as they are now; None for one that is not there."""
+        """The Kubernetes objects that the Zalando operator shows, as they are now; None for one that is not there."""
         config, (namespace, name) = self.controller.configuration(), resource.key
         refs: dict[str, Ref[Any]] = {
             "MasterService": SERVICES.at(namespace, name),

@@ -30,7 +30,7 @@ API_TOKEN = "PGHERD_API_TOKEN"
 OPEN = "kubernetes.watched_namespace"
 """The option that everybody may read."""
 INFRASTRUCTURE = 2
-"""The reference's number for the origin of an infrastructure role."""
+"""The Zalando operator's number for the origin of an infrastructure role."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,7 @@ def open_part(config: OperatorConfiguration) -> dict[str, Any]:
 
 
 def whole(config: OperatorConfiguration, start: Start, roles: Mapping[str, InfrastructureRole]) -> dict[str, Any]:
-    """Everything, credentials hidden. Members are named as in the reference."""
+    """Everything, credentials hidden. Members are named as in the Zalando operator."""
     timeout, interval = (int(seconds * 1e9) for seconds in start.crd_wait)
     controller = {
         "InfrastructureRoles": {name: _role(name, role) for name, role in roles.items()},

@@ -142,7 +142,7 @@ class Workers:
                             yield key
 
     def _resource(self, cluster: Key) -> PostgresqlResource | None:
-        return self.controller.observer.caches.get(POSTGRESQLS, *cluster) or self.controller.gone.get(cluster)
+        return self.controller.observer.caches.get(POSTGRESQLS, *cluster) or self.controller.deleted.get(cluster)
 
     def _event(self, waiting: Waiting[Key]) -> dict[str, Any]:
         resource = self._resource(waiting.key)

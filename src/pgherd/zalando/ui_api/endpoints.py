@@ -25,22 +25,22 @@ from pgherd.http_get import http_get
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Resource
 from pgherd.ui.fleet import Row
-from pgherd.ui.page_request import Visit, failure
+from pgherd.ui.page_request import PageRequest, failure
 from pgherd.zalando.ui_api.settings import teams, ui_configuration
 from pgherd.zalando.ui_api.summaries import base_backup, summary
 from pgherd.zalando.ui_api.updates import check_name, patch_of
 
-Asked = Callable[[Visit], Awaitable[Any]]
+Handler = Callable[[PageRequest], Awaitable[Any]]
 PATIENCE = 10.0
 """Seconds for an answer of the operator."""
 LARGEST = 16 * 2**20
 """Bytes of a request."""
 
 
-async def answer(visit: Visit, asked: Asked) -> Response:
+async def answer(request: PageRequest, handler: Handler) -> Response:
     """Run an endpoint and return its result or error as JSON."""
     try:
-        content = await asked(visit)
+        content = await handler(request)
     except NotFound:
         return JSONResponse({}, 404)
     except PgherdError as error:
@@ -54,112 +54,114 @@ def _status(error: PgherdError) -> int:
     return error.code if isinstance(error, KubernetesError) and error.code >= 400 else failure(error).status
 
 
-async def configuration(visit: Visit) -> Any:
-    rows = await visit.rows()
-    namespaces = {*(row.namespace for row in rows), *visit.console.changes.namespaces}
-    return ui_configuration(os.environ, namespaces, writes=visit.person.identity.writes)
+async def configuration(request: PageRequest) -> Any:
+    rows = await request.rows()
+    namespaces = {*(row.namespace for row in rows), *request.console.changes.namespaces}
+    return ui_configuration(os.environ, namespaces, writes=request.person.identity.writes)
 
 
-async def own_teams(visit: Visit) -> Any:
-    return teams(os.environ, (row.team for row in await visit.rows()))
+async def own_teams(request: PageRequest) -> Any:
+    return teams(os.environ, (row.team for row in await request.rows()))
 
 
-async def namespaces(visit: Visit) -> Any:
-    return sorted({row.namespace for row in await visit.rows()})
+async def namespaces(request: PageRequest) -> Any:
+    return sorted({row.namespace for row in await request.rows()})
 
 
-async def postgresqls(visit: Visit) -> Any:
-    places = await visit.places()
+async def postgresqls(request: PageRequest) -> Any:
+    places = await request.places()
     where = (
-        [""] if places.everywhere and not places.namespaces else sorted({row.namespace for row in await visit.rows()})
+        [""] if places.everywhere and not places.namespaces else sorted({row.namespace for row in await request.rows()})
     )
-    lists = await asyncio.gather(*(visit.kube.list(POSTGRESQLS.whole(), Selection(place)) for place in where))
+    lists = await asyncio.gather(*(request.kube.list(POSTGRESQLS.whole(), Selection(place)) for place in where))
     return [summary(resource) for resources in lists for resource in resources]
 
 
-async def postgresql(visit: Visit) -> Any:
-    return await _whole(visit, POSTGRESQLS)
+async def postgresql(request: PageRequest) -> Any:
+    return await _whole(request, POSTGRESQLS)
 
 
-async def update(visit: Visit) -> Any:
+async def update(request: PageRequest) -> Any:
     """Answers with the manifest as the API server has it afterwards."""
-    wanted = (await _body(visit)).get("spec") or {}
-    resource = await _whole(visit, POSTGRESQLS)
+    wanted = (await _body(request)).get("spec") or {}
+    resource = await _whole(request, POSTGRESQLS)
     patch = {"spec": patch_of(wanted, resource["spec"])}
     version = resource["metadata"]["resourceVersion"]
-    return await visit.kube.patch(POSTGRESQLS.whole().at(*visit.key), patch, version=version)
+    return await request.kube.patch(POSTGRESQLS.whole().at(*request.key), patch, version=version)
 
 
-async def delete(visit: Visit) -> None:
+async def delete(request: PageRequest) -> None:
     """Delete the resource. This endpoint has no confirmation, so deletion protection still applies."""
-    await visit.kube.delete(POSTGRESQLS.at(*visit.key))
+    await request.kube.delete(POSTGRESQLS.at(*request.key))
 
 
-async def create(visit: Visit) -> Any:
-    manifest = await _body(visit)
+async def create(request: PageRequest) -> Any:
+    manifest = await _body(request)
     check_name(manifest.get("metadata") or {})
-    await visit.kube.create(POSTGRESQLS, manifest, manager=CONSOLE)
+    await request.kube.create(POSTGRESQLS, manifest, manager=CONSOLE)
     return {}
 
 
-async def service(visit: Visit) -> Any:
-    return await _whole(visit, SERVICES)
+async def service(request: PageRequest) -> Any:
+    return await _whole(request, SERVICES)
 
 
-async def statefulset(visit: Visit) -> Any:
-    return await _whole(visit, STATEFUL_SETS)
+async def statefulset(request: PageRequest) -> Any:
+    return await _whole(request, STATEFUL_SETS)
 
 
-async def pods(visit: Visit) -> Any:
+async def pods(request: PageRequest) -> Any:
     """Only their metadata: labels tell the roles."""
-    labels = (await _whole(visit, STATEFUL_SETS))["spec"]["selector"].get("matchLabels") or {}
+    labels = (await _whole(request, STATEFUL_SETS))["spec"]["selector"].get("matchLabels") or {}
     selector = ",".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    return [pod["metadata"] for pod in await visit.kube.list(PODS.whole(), Selection(visit.key.namespace, selector))]
+    return [
+        pod["metadata"] for pod in await request.kube.list(PODS.whole(), Selection(request.key.namespace, selector))
+    ]
 
 
-async def pooler(visit: Visit) -> Any:
-    return await visit.kube.get(DEPLOYMENTS.whole().at(visit.key.namespace, f"{visit.key.name}-pooler"))
+async def pooler(request: PageRequest) -> Any:
+    return await request.kube.get(DEPLOYMENTS.whole().at(request.key.namespace, f"{request.key.name}-pooler"))
 
 
-async def stored_clusters(visit: Visit) -> Any:
-    return sorted({row.name for row in await visit.rows() if row.archived})
+async def stored_clusters(request: PageRequest) -> Any:
+    return sorted({row.name for row in await request.rows() if row.archived})
 
 
-async def stored_versions(visit: Visit) -> Any:
-    return [(await _stored(visit))["metadata"]["uid"]]
+async def stored_versions(request: PageRequest) -> Any:
+    return [(await _stored(request))["metadata"]["uid"]]
 
 
-async def stored_backups(visit: Visit) -> Any:
+async def stored_backups(request: PageRequest) -> Any:
     """Read by a member of the cluster, which has the keys of the archive."""
-    resource = await _stored(visit)
+    resource = await _stored(request)
     metadata = resource["metadata"]
-    if visit.request.path_params["uid"] != metadata["uid"]:
+    if request.http.path_params["uid"] != metadata["uid"]:
         raise NotFound("no pod can read the archive of a deleted cluster", code=404)
-    session = visit.session_in(metadata["namespace"])
-    content = await visit.console.archives.content(visit.person.key, session, metadata["name"])
+    session = request.session_in(metadata["namespace"])
+    content = await request.console.archives.content(request.person.key, session, metadata["name"])
     return [base_backup(backup) for backup in content.backups]
 
 
-async def operator_status(visit: Visit) -> Any:
-    return await _of_all(visit, "/status/")
+async def operator_status(request: PageRequest) -> Any:
+    return await _of_all(request, "/status/")
 
 
-async def worker_queue(visit: Visit) -> Any:
-    return await _of_all(visit, f"/workers/{visit.request.path_params['worker']}/queue")
+async def worker_queue(request: PageRequest) -> Any:
+    return await _of_all(request, f"/workers/{request.http.path_params['worker']}/queue")
 
 
-async def worker_logs(visit: Visit) -> Any:
-    return await _of_all(visit, f"/workers/{visit.request.path_params['worker']}/logs")
+async def worker_logs(request: PageRequest) -> Any:
+    return await _of_all(request, f"/workers/{request.http.path_params['worker']}/logs")
 
 
-async def cluster_logs(visit: Visit) -> Any:
+async def cluster_logs(request: PageRequest) -> Any:
     """Return the operator's log for a cluster that the user may see."""
-    metadata = (await _whole(visit, POSTGRESQLS))["metadata"]
-    return await _operator(visit, f"/clusters/{metadata['namespace']}/{metadata['name']}/logs/")
+    metadata = (await _whole(request, POSTGRESQLS))["metadata"]
+    return await _operator(request, f"/clusters/{metadata['namespace']}/{metadata['name']}/logs/")
 
 
 HERE = "{namespace}/{name}"
-ENDPOINTS: tuple[tuple[str, Asked, str], ...] = (
+ENDPOINTS: tuple[tuple[str, Handler, str], ...] = (
     ("/config", configuration, "GET"),
     ("/teams", own_teams, "GET"),
     ("/namespaces", namespaces, "GET"),
@@ -182,15 +184,15 @@ ENDPOINTS: tuple[tuple[str, Asked, str], ...] = (
 )
 
 
-async def _whole(visit: Visit, resource: Resource[Any]) -> Object:
-    found: dict[str, Any] = await visit.kube.get(resource.whole().at(*visit.key))
+async def _whole(request: PageRequest, resource: Resource[Any]) -> Object:
+    found: dict[str, Any] = await request.kube.get(resource.whole().at(*request.key))
     return found
 
 
-async def _body(visit: Visit) -> Mapping[str, Any]:
+async def _body(request: PageRequest) -> Mapping[str, Any]:
     """Raises ManifestError for anything but an object."""
     body = b""
-    async for piece in visit.request.stream():
+    async for piece in request.http.stream():
         body += piece
         if len(body) > LARGEST:
             raise ManifestError("the request is larger than 16 MiB", ())
@@ -203,25 +205,25 @@ async def _body(visit: Visit) -> Mapping[str, Any]:
     return content
 
 
-async def _stored(visit: Visit) -> Object:
+async def _stored(request: PageRequest) -> Object:
     """Return the first visible archived cluster with this name. These endpoints have no namespace."""
-    name = visit.request.path_params["stored"]
-    row: Row | None = next((row for row in await visit.rows() if row.name == name and row.archived), None)
+    name = request.http.path_params["stored"]
+    row: Row | None = next((row for row in await request.rows() if row.name == name and row.archived), None)
     if row is None:
         raise NotFound(f"no cluster {name} has an archive", code=404)
-    found: dict[str, Any] = await visit.kube.get(POSTGRESQLS.whole().at(*Key(row.namespace, row.name)))
+    found: dict[str, Any] = await request.kube.get(POSTGRESQLS.whole().at(*Key(row.namespace, row.name)))
     return found
 
 
-async def _of_all(visit: Visit, path: str) -> Any:
+async def _of_all(request: PageRequest, path: str) -> Any:
     """Query the operator for fleet-wide data, if the user may list all clusters."""
-    if not (await visit.places()).everywhere:
+    if not (await request.places()).everywhere:
         raise Forbidden("this needs the right to list postgresqls in all namespaces", code=403)
-    return await _operator(visit, path)
+    return await _operator(request, path)
 
 
-async def _operator(visit: Visit, path: str) -> Any:
-    address = os.environ.get("OPERATOR_API_URL") or await _leader(visit)
+async def _operator(request: PageRequest, path: str) -> Any:
+    address = os.environ.get("OPERATOR_API_URL") or await _leader(request)
     try:
         async with asyncio.timeout(PATIENCE):
             response = await http_get(f"{address.rstrip('/')}{path}", {})
@@ -230,11 +232,11 @@ async def _operator(visit: Visit, path: str) -> Any:
         raise PgherdError(f"the operator does not answer at {address}: {error or 'no answer in time'}") from None
 
 
-async def _leader(visit: Visit) -> str:
+async def _leader(request: PageRequest) -> str:
     """Read the leader's address from its Lease, with the user's permissions."""
-    settings = await of_cluster(visit.session_in(visit.kube.namespace))
-    namespace = settings.namespace or visit.kube.namespace
-    states = await operators(Session(visit.kube, namespace))
+    settings = await of_cluster(request.session_in(request.kube.namespace))
+    namespace = settings.namespace or request.kube.namespace
+    states = await operators(Session(request.kube, namespace))
     address = next((state.address for state in states if state.address), "")
     if not address:
         raise PgherdError(f"no operator is the leader in namespace {namespace}. To fix: set OPERATOR_API_URL")

@@ -1,4 +1,4 @@
-"""Clusters and base backups in the shapes of the reference's UI. Pure."""
+"""Clusters and base backups in the shapes of the Zalando UI. Pure."""
 
 from __future__ import annotations
 
