@@ -1,5 +1,5 @@
 """A small Kubernetes for one machine: the embedded default of pgherd.
 
-It is frozen: nothing is added to it any more (``docs/develop/decisions/004-localkube.md``). Faults are mended, and it
-follows what the operator writes.
+It is frozen (``docs/develop/decisions/004-localkube.md``): it gets only bug fixes and support for the objects that the
+operator writes.
 """

@@ -1,8 +1,8 @@
 """``python -m localkube serve``: control plane and node of one machine, in the foreground.
 
-Signals: SIGTERM and SIGINT end localkube and leave the pods running, to be taken up by the next one; SIGUSR1 first ends
-every pod. The kubeconfig is written when the API answers, then ``localkube is ready: URL`` is said on standard output.
-Without ``--config`` it is an API server alone: no pods run, no controllers work.
+SIGTERM and SIGINT stop localkube and leave the pods running for the next start to adopt. SIGUSR1 stops all pods first.
+Once the API is up, the kubeconfig is written and ``localkube is ready: URL`` is printed. Without ``--config``, only the
+API server runs, without pods or controllers.
 """
 
 from __future__ import annotations
@@ -28,20 +28,18 @@ log = logging.getLogger("localkube")
 
 def _arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m localkube", description=__doc__)
-    serve = parser.add_subparsers(dest="command", required=True).add_parser("serve", help="run until a signal comes")
-    serve.add_argument("--home", type=Path, required=True, help="folder of the objects, pods and claims")
-    serve.add_argument("--cache", type=Path, help="folder of downloaded packages; default: HOME/cache")
+    serve = parser.add_subparsers(dest="command", required=True).add_parser("serve", help="run in the foreground")
+    serve.add_argument("--home", type=Path, required=True, help="directory for objects, pods and claims")
+    serve.add_argument("--cache", type=Path, help="directory for downloaded packages; default: HOME/cache")
     serve.add_argument("--config", type=Path, help="which images this machine can run (YAML)")
     serve.add_argument("--network", default="127.64.0.0/16", help="range of loopback addresses for pods")
     serve.add_argument("--address", default="127.0.0.1", help="loopback address of the API server")
     serve.add_argument("--port", type=int, default=6443, help="port of the API server")
     serve.add_argument("--kubeconfig", type=Path, help="file to write; default: HOME/kubeconfig")
+    serve.add_argument("--audit-log", type=Path, help="append requests to this file in kube-apiserver's audit format")
+    serve.add_argument("--test-faults", action="store_true", help="enable the fault injection endpoint")
     serve.add_argument(
-        "--audit-log", type=Path, help="file to append to: who asked for what, as kube-apiserver logs it"
-    )
-    serve.add_argument("--test-faults", action="store_true", help="open the endpoint for scripted misbehaviour")
-    serve.add_argument(
-        "--limited-volumes", action="store_true", help="volumes in memory, as large as their claims say (needs root)"
+        "--limited-volumes", action="store_true", help="use tmpfs volumes limited to their claim's size (needs root)"
     )
     return parser.parse_args(words)
 

@@ -1,12 +1,10 @@
-"""Who calls: bearer tokens, and without one the user that the kernel names.
+"""Authentication by bearer token or by the peer's Unix user.
 
-kubectl sends no token over plain http (client-go reads credentials for TLS only). So a connection without a token is
-the administrator's when its other end belongs to the user that runs localkube, or to root: on loopback the kernel
-knows, and ``/proc/net/tcp`` says so. Everybody else needs a token.
+kubectl sends no token over plain HTTP. A connection without a token therefore counts as the administrator if
+``/proc/net/tcp`` shows that it belongs to root or to the user that runs localkube. Other users need a token.
 
-A service account's token is ``lk.PAYLOAD.SIGNATURE`` (HMAC-SHA256 with a key of this cluster), so nothing is stored and
-a restart forgets none. The administrator's token and the key are files of mode 0600 below the home. RBAC is not
-enforced.
+A service account token is ``lk.PAYLOAD.SIGNATURE`` (HMAC-SHA256 with the cluster's key), so tokens need no storage and
+survive restarts. The administrator's token and the key are files with mode 0600 in the home. RBAC is not enforced.
 """
 
 from __future__ import annotations
@@ -35,7 +33,7 @@ class Accounts:
         return cls(_secret(home / "admin.token"), _secret(home / "signing.key"))
 
     def issue(self, namespace: str, name: str, seconds: int, pod: str = "") -> str:
-        """``pod``: whom it was made for, if that is a pod."""
+        """Issue a service account token, optionally bound to ``pod``."""
         subject = f"system:serviceaccount:{namespace}:{name}"
         payload = _encode(json.dumps({"sub": subject, "exp": int(time.time()) + seconds, "pod": pod}).encode())
         return f"lk.{payload}.{self._sign(payload)}"
@@ -85,7 +83,7 @@ def _secret(path: Path) -> str:
 
 
 def write_private(path: Path, text: str) -> None:
-    """Never readable by others, not even for a moment; replaced at one stroke."""
+    """Replace a file atomically. It is never readable by other users."""
     part = path.with_name(f".{path.name}.{os.getpid()}")
     part.unlink(missing_ok=True)
     with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:

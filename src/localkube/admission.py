@@ -1,4 +1,4 @@
-"""Rules of single kinds: what the server sets on the way in, what must not change, what must be there.
+"""Admission rules per kind: server-set, immutable and required fields.
 
 Only for the kinds that pgherd and Patroni use; custom resources have their CRD. Source: Kubernetes' validation,
 observed on a 1.34 API server.
@@ -22,7 +22,7 @@ from localkube.schema import Node
 from localkube.validation import Cause
 
 KEEPS_STATUS = {"Node", "PersistentVolumeClaimTemplate"}
-"""Kinds whose creator may bring a status along."""
+"""Kinds that may be created with a status."""
 FIRST_STATUS: Mapping[str, Object] = {
     "Pod": {"phase": "Pending"},
     "Namespace": {"phase": "Active"},
@@ -58,7 +58,7 @@ UNREQUIRED = {("EndpointSlice", "endpoints"), ("ObjectReference", "name")}
 
 
 def on_create(kind: Kind, obj: Object) -> None:
-    """Built-in kinds, after defaults and metadata are set."""
+    """Set the initial status of a built-in kind, after defaults and metadata."""
     if kind.has_status and kind.kind not in KEEPS_STATUS:
         obj["status"] = copy.deepcopy(FIRST_STATUS.get(kind.kind, {}))
     if kind.kind == "CustomResourceDefinition":
@@ -83,7 +83,7 @@ def _established(crd: Object) -> Object:
 
 
 def always(kind: Kind, obj: Object) -> None:
-    """On every write of a built-in kind."""
+    """Normalize a built-in kind on every write."""
     if kind.kind == "Secret" and (plain := obj.pop("stringData", None)):
         obj["data"] = (obj.get("data") or {}) | {k: base64.b64encode(v.encode()).decode() for k, v in plain.items()}
     if kind.kind == "Namespace":
@@ -93,7 +93,7 @@ def always(kind: Kind, obj: Object) -> None:
 
 
 def late(kind: Kind, obj: Object) -> None:
-    """For a new object, when it is known who owns what."""
+    """Complete a new object after field ownership has been recorded."""
     if kind.kind == "Namespace":
         obj.setdefault("spec", {})["finalizers"] = ["kubernetes"]
     if kind.kind == "Job":
@@ -113,7 +113,7 @@ def _select_own_pods(job: Object) -> None:
 
 
 def check(kind: Kind, obj: Object, old: Object | None) -> list[Cause]:
-    """Of a built-in kind; ``old`` is None for a new object."""
+    """Validate a built-in kind. ``old`` is None for a new object."""
     causes = list(required(kind.node, obj))
     if not causes and kind.kind in CHECKS:
         causes += CHECKS[kind.kind](obj)

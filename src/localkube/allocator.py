@@ -1,4 +1,4 @@
-"""What a service needs that nobody else may have: its cluster address and node ports."""
+"""Allocation of cluster IPs and node ports to Services."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from localkube.api import Object
 from localkube.store import Store
 
 
-class Addressing:
-    """``assign`` gives a service its address, ``release`` takes it back: the node's, where there is a node."""
+class Allocator:
+    """``assign`` and ``release`` manage cluster IPs. A node replaces them with its own."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -44,7 +44,7 @@ class Addressing:
         return next(p for p in range(30000, 32768) if p not in taken)
 
     def forget(self, obj: Object) -> None:
-        """The service is gone."""
+        """Release the address of a deleted Service."""
         address = obj["spec"].get("clusterIP")
         if address not in (None, "", "None"):
             self.release(address)

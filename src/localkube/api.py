@@ -1,4 +1,4 @@
-"""What the controllers and the node ask of the API server, in process.
+"""The in-process API that the controllers and the node use.
 
 The same verbs, rules, admission and errors as over HTTP, without HTTP: optimistic locking on update, generation rules,
 finalizers and owner references all hold. Calls are synchronous because the store is in memory (its journal is written
@@ -65,7 +65,7 @@ class Api(Protocol):
     ) -> None: ...
 
     def watch(self, *resources: str) -> AsyncIterator[Event]:
-        """All that exists as ADDED, then every change, in order, for ever."""
+        """Yield existing objects as ADDED, then every change in order."""
         ...
 
 
@@ -82,7 +82,7 @@ class Exec(Protocol):
     """One running command. The server reads both outputs to their end, then asks for the exit code."""
 
     async def write(self, data: bytes) -> None:
-        """To stdin; dropped when the command no longer reads."""
+        """Write to stdin. The data is dropped if the command no longer reads."""
         ...
 
     async def close_stdin(self) -> None: ...
@@ -92,7 +92,7 @@ class Exec(Protocol):
     def stderr(self) -> AsyncIterator[bytes]: ...
 
     async def resize(self, width: int, height: int) -> None:
-        """In characters; only with a terminal."""
+        """Set the terminal size in characters."""
         ...
 
     async def wait(self) -> int:
@@ -100,15 +100,14 @@ class Exec(Protocol):
         ...
 
     async def kill(self) -> None:
-        """The client went away: end the command and all it started."""
+        """Kill the command and its descendants."""
         ...
 
 
 class Node(Protocol):
-    """What the API server asks of the machine that runs the pods.
+    """The API server's interface to the node.
 
-    The pod exists and the container is named in its spec when these are called. What cannot be done is a
-    :class:`Status` (400 for a container that has not started yet, 404 for no previous log).
+    The caller guarantees that the pod and container exist. Failures raise :class:`Status`.
     """
 
     def logs(self, namespace: str, pod: str, container: str, options: LogOptions) -> AsyncIterator[bytes]: ...

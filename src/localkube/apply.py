@@ -1,13 +1,13 @@
-"""Who owns which field, and server-side apply.
+"""Field ownership and server-side apply.
 
 A *field set* is a set of paths; a path is a tuple of elements as FieldsV1 writes them: ``f:name`` (a field or map key),
 ``k:{"name":"x"}`` (an item of a keyed list), ``v:"x"`` (a member of a set). Atomic values are leaves. Items of keyed
 lists, keys of free maps, and empty maps are members in their own right.
 
-*Apply* by M merges the configuration into the live object, takes away what M applied before, does not name now and
-nobody else owns, and fails with 409 where it would change what another owns (or takes it over with ``force``). M then
-owns exactly the leaves of the configuration. *Update* by M gives M what changed, takes it from all others, and drops
-what is gone. (Kubernetes documentation, "Server-Side Apply".)
+*Apply* merges the configuration into the live object. It removes fields that the manager applied before and now omits,
+unless another manager owns them. Changing another manager's field fails with 409, or transfers it with ``force``. The
+manager then owns exactly the configuration's leaves. *Update* transfers changed fields to the manager and drops removed
+ones. (Kubernetes documentation, "Server-Side Apply".)
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def _key(node: Node, item: Object) -> str:
 
 
 def _member(node: Node, element: str, value: Any) -> bool:
-    """Whether a granular child counts by itself, beside its leaves."""
+    """True if a granular child is itself a member of the field set, in addition to its leaves."""
     return element[0] != "f" or element[2:] not in node.fields or value in ({}, [], None)
 
 
@@ -97,7 +97,7 @@ def leaves(node: Node, value: Any, path: Path = ()) -> set[Path]:
 
 
 def ownable(node: Node, obj: Object, subresource: str = "") -> Object:
-    """Without names and what the server sets; status only by its subresource, and for a CRD then nothing else."""
+    """Return the part of an object that a write to this subresource can own."""
     by_status = subresource == "status"
     out = {
         name: item
@@ -144,12 +144,14 @@ def _order(have: Iterable[str], kids: Iterable[str]) -> list[str]:
 
 
 METADATA = ("f:metadata",)
-"""Stays when nobody owns anything in it any more: it has the name."""
+"""Kept even without owned fields, because it contains the name."""
 
 
 def remove(node: Node, value: Any, old: Set, kept: Set) -> Any:
-    """Without what is in ``old`` and not in ``kept``. A field or item that goes takes with it what nobody owns below it
-    (defaults); one that somebody else still owns a part of stays, with that part."""
+    """Remove the paths in ``old`` that are not in ``kept``.
+
+    Unowned children, such as defaults, are removed with their parent. A parent with a kept child stays.
+    """
     gone = old - kept
     return _remove(node, value, Removal(gone, _prefixes(gone), _prefixes(kept)), ()) if gone else value
 
@@ -187,7 +189,7 @@ class Difference:
 
     @classmethod
     def of(cls, node: Node, old: Object, new: Object, subresource: str = "") -> Difference:
-        """Between two objects, what nobody can own left out."""
+        """Compare the ownable fields of two objects."""
         found = cls()
         found._compare(node, ownable(node, old, subresource), ownable(node, new, subresource), ())
         return found
@@ -225,7 +227,7 @@ def _collect(node: Node, value: Any, path: Path, out: set[Path]) -> None:
 
 
 def updated(managers: Managers, who: Manager, difference: Difference, now: str) -> Managers:
-    """Ownership after ``who`` made this difference by a write that is no apply."""
+    """Return the ownership after an update by ``who``."""
     changed, gone = difference.added | difference.modified, difference.removed
     if not changed and not gone:
         return managers
@@ -310,7 +312,7 @@ def encode(managers: Managers) -> list[Object]:
 
 
 def record(metadata: Object, managers: Managers) -> None:
-    """Sets ``managedFields``; leaves them out when nobody owns anything."""
+    """Set ``managedFields``, or omit it if there are no managers."""
     metadata.pop("managedFields", None)
     if managers:
         metadata["managedFields"] = encode(managers)

@@ -1,8 +1,7 @@
-"""The audit log: who asked for what and was answered how, one JSON object a line, as kube-apiserver writes it.
+"""The audit log, in kube-apiserver's JSON lines format.
 
-Events of ``audit.k8s.io/v1`` at level Metadata (Kubernetes docs, "Auditing"): ResponseStarted for a watch, which may
-last, and ResponseComplete for everything, with code 0 when the client went before the answer. Controllers and node of
-localkube work in process: they make no requests, hence they are not in here.
+It has ``audit.k8s.io/v1`` events at level Metadata: ResponseStarted for watches and ResponseComplete for all requests.
+Code 0 means that the client disconnected first. The controllers and the node run in process and do not appear.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from localkube.request import Target
 
 
 @dataclass(frozen=True)
-class Asked:
+class AuditedRequest:
     """A request that is about a resource, and its user."""
 
     request: web.Request
@@ -35,8 +34,8 @@ class AuditLog:
     def __init__(self, path: Path | None = None) -> None:
         self._file = path.open("ab", buffering=0) if path else None
 
-    async def told(self, asked: Asked, answering: Awaitable[web.StreamResponse]) -> web.StreamResponse:
-        """The answer, written down once it is there."""
+    async def record(self, asked: AuditedRequest, answering: Awaitable[web.StreamResponse]) -> web.StreamResponse:
+        """Await the response and log it."""
         code = 0
         if asked.target.verb == "watch":
             self._write(asked, "ResponseStarted", 200)
@@ -50,7 +49,7 @@ class AuditLog:
             self._write(asked, "ResponseComplete", code)
         return answer
 
-    def _write(self, asked: Asked, stage: str, code: int) -> None:
+    def _write(self, asked: AuditedRequest, stage: str, code: int) -> None:
         if self._file is not None:
             self._file.write(msgspec.json.encode(event(asked, stage, code)) + b"\n")
 
@@ -59,7 +58,7 @@ class AuditLog:
             self._file.close()
 
 
-def event(asked: Asked, stage: str, code: int) -> Object:
+def event(asked: AuditedRequest, stage: str, code: int) -> Object:
     """One line of the log; what a request leaves open is left out, as in Kubernetes."""
     target = asked.target
     about = {

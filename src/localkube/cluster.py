@@ -1,4 +1,4 @@
-"""One localkube: store, verbs and HTTP server together, with whatever runs on them.
+"""A localkube cluster: store, API verbs, HTTP server and runners.
 
     async with Cluster(home, "127.0.0.1", 0) as cluster:
         cluster.write_kubeconfig(home / "kubeconfig")
@@ -48,7 +48,7 @@ class Cluster:
         faults: bool = False,
         audit: Path | None = None,
     ) -> None:
-        """``faults`` opens the ``/faults`` endpoint; in process, :attr:`faults` is always there. ``audit``: its log."""
+        """``faults`` enables the ``/faults`` endpoint. ``audit`` is the path of the audit log."""
         if not ipaddress.ip_address(address).is_loopback:
             raise ValueError(
                 f"address: {address} is not a loopback address; localkube speaks plain http, so use 127.x.y.z"
@@ -71,8 +71,8 @@ class Cluster:
         self._store = Store(self.home / "objects.sqlite")
         self.api = Verbs(self._store, Registry())
         if self.node is not None:
-            addressing = self.api.addressing
-            addressing.assign, addressing.release = self.node.cluster_ip, self.node.release_ip
+            allocator = self.api.allocator
+            allocator.assign, allocator.release = self.node.cluster_ip, self.node.release_ip
         await self._listen()
 
     async def _listen(self) -> None:
@@ -116,7 +116,7 @@ class Cluster:
         self._store.close()
 
     async def restart(self, revision: int | None = None) -> None:
-        """As after an end of the process; ``revision`` takes it back to an older history (410 when forgotten)."""
+        """Simulate a process restart. ``revision`` also rewinds the store (410 if it is too old)."""
         await self._silence()
         if revision is not None:
             self._store.rewind(revision)

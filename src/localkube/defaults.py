@@ -1,4 +1,4 @@
-"""What a real API server fills in, by the name of the published type (the published data has no defaults any more).
+"""The API server's defaults, by type name. The published schemas do not contain them.
 
 A table for the constant ones; a function per type where a default depends on a neighbour. Walked top down, so that a
 default that is a map gets its own defaults. Source: Kubernetes API reference and what a 1.34 API server answers
@@ -102,7 +102,7 @@ def rolling(value: Object) -> None:
 
 
 def job(value: Object) -> None:
-    """Of a Job alone: the template in a CronJob stays as it is written."""
+    """Set a Job's defaults. They do not apply to the template in a CronJob."""
     constants = {
         "completions": 1,
         "parallelism": 1,
@@ -175,7 +175,7 @@ HOOKS: Mapping[str, Callable[[Object], None]] = {
 
 
 def apply_defaults(node: Node, value: Any) -> None:
-    """In place. Status is left alone: whoever writes it says all of it."""
+    """Set defaults in place, except in the status."""
     if isinstance(value, dict):
         constants = DEFAULTS.get(node.name)
         if constants:

@@ -1,4 +1,4 @@
-"""What this server offers: ``/api``, ``/apis`` and below, ``/version``."""
+"""API discovery: ``/api``, ``/apis`` and ``/version``."""
 
 from __future__ import annotations
 

@@ -44,5 +44,5 @@ def bad_request(text: str) -> Status:
 
 
 def absent(what: str) -> Status:
-    """501: Kubernetes has it, localkube has not."""
+    """Return 501 for a Kubernetes feature that localkube lacks."""
     return Status(501, "NotImplemented", f"{what}: localkube does not do this; a real cluster does")

@@ -1,8 +1,7 @@
-"""Misbehaviour on request, and counts of calls: for tests.
+"""Fault injection and request counts for tests.
 
-A :class:`Rule` says which HTTP calls it meets (patterns of shell globs), from which matching call on, how often, and
-what happens to them. In-process calls of controllers and node are never touched. The first rule that fits a call takes
-it; every rule counts the calls that match it (``seen``) and those it acted on (``hits``).
+A :class:`Rule` selects HTTP requests by glob patterns and says when, how often and how they fail. In-process calls are
+never affected. The first matching rule wins. Each rule counts its matches (``seen``) and its actions (``hits``).
 """
 
 from __future__ import annotations
@@ -46,8 +45,10 @@ REASONS = {
 
 @dataclass
 class Rule:
-    """``nth`` counts matching calls (or events) from 1; ``times`` 0 means for ever. ``user`` and ``pod``, by whose
-    token the call is made, count for calls."""
+    """A fault.
+
+    ``nth`` counts matches from 1, and ``times`` 0 means unlimited. ``user`` and ``pod`` match the request's token.
+    """
 
     action: Action
     verb: str = "*"
@@ -77,7 +78,7 @@ class Rule:
         return all(fnmatchcase(h, w) for h, w in zip(have, wanted, strict=True))
 
     def strike(self) -> bool:
-        """Counts one match; whether it is one to act on."""
+        """Count a match and return True if the rule should act."""
         self.seen += 1
         due = self.seen >= self.nth and (not self.times or self.hits < self.times)
         self.hits += due
@@ -108,7 +109,7 @@ class Faults:
         self.counts.clear()
 
     def take(self, target: Target, user: str, pod: str = "") -> Rule | None:
-        """Counts the call; the rule that takes it."""
+        """Count the request and return the rule that applies to it."""
         subresource = f"/{target.subresource}" if target.subresource else ""
         self.counts[target.verb, target.kind.resource + subresource] += 1
         rules = (r for r in self.rules if r.action not in (*EVENTS, "cut-watch", "hold-restart") and r.fits(target))

@@ -10,8 +10,8 @@ from localkube.registry import Kind, Registry
 from localkube.store import Change, Key, Store, Stored
 
 
-class Reading:
-    """Of one store, by resource name."""
+class ReadVerbs:
+    """Reads objects from a store by resource name."""
 
     def __init__(self, store: Store, registry: Registry) -> None:
         self.store = store
@@ -43,7 +43,7 @@ class Reading:
         ]
 
     async def watch(self, *resources: str) -> AsyncIterator[Event]:
-        """All that exists as ADDED, then every change, in order. After a lag beyond the window, all again."""
+        """Yield existing objects as ADDED, then every change in order. Start over after falling behind the window."""
         event, release = self.store.wakeup(*resources)
         try:
             known: dict[str, set[Key]] = {resource: set() for resource in resources}

@@ -59,7 +59,7 @@ UNGENERATED = {
 
 @dataclass(frozen=True)
 class Crd:
-    """What a custom resource's version adds."""
+    """The additional properties of a custom resource's version."""
 
     schema: Object
     columns: tuple[Object, ...]
@@ -100,7 +100,7 @@ class Kind:
 
     @property
     def generated(self) -> bool:
-        """Whether ``metadata.generation`` is kept."""
+        """True if the kind has ``metadata.generation``."""
         if self.crd is not None or self.kind == "EndpointSlice":
             return True
         return self.resource not in UNGENERATED and "spec" in self.node.fields

@@ -1,4 +1,4 @@
-"""What a request asks for: its path, query, body and caller, as one value.
+"""A parsed request: path, query, body and caller.
 
 Paths are Kubernetes': ``/api/v1/...`` and ``/apis/GROUP/VERSION/...``, then ``[namespaces/NS/]PLURAL[/NAME[/SUB]]``.
 """
@@ -51,7 +51,7 @@ class Target:
         return int(text)
 
     def test(self) -> selectors.Test | None:
-        """Of both selectors together; None when there are none."""
+        """Return a predicate for the label and field selectors, or None if there are none."""
         by_label, by_field = self.query.get("labelSelector", ""), self.query.get("fieldSelector", "")
         if not by_label and not by_field:
             return None

@@ -20,7 +20,7 @@ from aiohttp import web
 from localkube import discovery, errors, openapi, patches, streams
 from localkube.accounts import ADMINISTRATOR, Accounts, peer_uid
 from localkube.api import Node, Object, Status
-from localkube.audit import Asked, AuditLog
+from localkube.audit import AuditedRequest, AuditLog
 from localkube.faults import Faults, Rule
 from localkube.request import Target, body, call_of, parse, revision_of
 from localkube.responses import JSON, answer, deletion, failure, later, warnings
@@ -81,7 +81,7 @@ class Server:
         if special is not None:
             return special
         target = parse(request, self.verbs.registry)
-        return await self.audit.told(Asked(request, user, target), self._answer(request, target, user))
+        return await self.audit.record(AuditedRequest(request, user, target), self._answer(request, target, user))
 
     async def _answer(self, request: web.Request, target: Target, user: str) -> web.StreamResponse:
         token = request.headers.get("Authorization", "").partition(" ")[2]
@@ -112,7 +112,7 @@ class Server:
         return None
 
     def _user(self, request: web.Request) -> str:
-        """Raises 401."""
+        """Authenticate the request. Raises 401."""
         mark, _, token = request.headers.get("Authorization", "").partition(" ")
         user = self.accounts.user(token) if mark.lower() == "bearer" else "" if token else self._peer(request)
         if not user and request.path not in OPEN:
@@ -130,12 +130,12 @@ class Server:
         return ADMINISTRATOR if self.peers[transport] else ""
 
     async def _special(self, request: web.Request) -> web.StreamResponse | None:
-        """Everything that is no resource."""
+        """Serve the paths that are not resources."""
         path, registry = request.path, self.verbs.registry
         if path == "/faults" and self.scripted:
             return await self._script(request)
         if path == REVIEWS and request.method == "POST":
-            # Nobody's rights are checked here, so everybody has them.
+            # localkube has no authorization, so everything is allowed.
             return answer(await body(request) | {"status": {"allowed": True}}, 201)
         if path == "/openapi/v2":
             return web.Response(body=openapi.VERSION_2, content_type="application/octet-stream")
@@ -165,7 +165,7 @@ class Server:
     # Reading
 
     def _show(self, request: web.Request, target: Target, items: list[Stored], metadata: Object) -> Object | None:
-        """As a table, when that is what the client would rather have."""
+        """Render a Table if the client prefers one."""
         if "as=Table" not in request.headers.get("Accept", ""):
             return None
         return table(target.kind, items, metadata, request.query.get("includeObject", "Metadata"))
@@ -266,7 +266,7 @@ class Server:
         if target.subresource == "token":
             return self._token(target, obj)
         if target.kind.kind == "CertificateSigningRequest" and isinstance(obj, dict):
-            # Who asks is never what the object says (https://kubernetes.io/docs/reference/access-authn-authz/).
+            # The server sets the requester (https://kubernetes.io/docs/reference/access-authn-authz/).
             obj["spec"] = {
                 **(obj.get("spec") or {}),
                 "username": self._user(request),

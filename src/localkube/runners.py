@@ -1,4 +1,4 @@
-"""What runs on a cluster: the node, the service proxy and the controllers, made one with it by :func:`equip`."""
+"""The node, the service proxy and the controllers, which :func:`equip` attaches to a cluster."""
 
 from __future__ import annotations
 

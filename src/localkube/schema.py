@@ -70,7 +70,7 @@ class Node:
 
     @cached_property
     def extra(self) -> Node | None:
-        """Of a free map: what its values are."""
+        """The value schema of a free-form map."""
         schema = self.schema.get("additionalProperties")
         return self._node(schema) if isinstance(schema, dict) else None
 
@@ -81,7 +81,7 @@ class Node:
 
     @property
     def open(self) -> bool:
-        """Nothing is known about what is below: keep all of it."""
+        """True if the content has no schema and is preserved as it is."""
         return self.preserve or (not self.type and not self.schema.get("properties")) or self is UNKNOWN
 
     def _node(self, schema: Mapping[str, Any]) -> Node:
@@ -97,7 +97,7 @@ STRING = Node({"type": "string"})
 
 @dataclass
 class Report:
-    """What :func:`clean` met: paths of ``unknown`` fields, and a line for each value of a ``wrong`` type."""
+    """Findings of :func:`clean`: paths of ``unknown`` fields, and a line for each value of a ``wrong`` type."""
 
     unknown: list[str] = field(default_factory=list)
     wrong: list[str] = field(default_factory=list)

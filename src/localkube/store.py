@@ -1,13 +1,12 @@
 """Objects, their growing revision, the window of past changes, and the journal on disk.
 
-Invariants: one revision counter for everything, raised by one with each change and never lowered, not even by a
-restart; an object's ``resourceVersion`` is the revision of its last change; a DELETED change carries a revision of its
-own. What :meth:`Store.write` returns is in the journal (it survives the end of the process; a power cut may take the
-last moments, which is why an unclean start skips revisions). Stored objects are never changed in place.
+Invariants: there is one global revision, which each change increments and no restart lowers. An object's
+``resourceVersion`` is the revision of its last change, and a deletion has its own revision. A write is in the journal
+when :meth:`Store.write` returns. It survives a process crash but not always a power failure, so an unclean start skips
+revisions. Stored objects are never modified in place.
 
-The window holds the last changes of each resource. It is what watches read from, and what a list at an older revision
-is rebuilt from (newest change undone first), so a paged list is one consistent picture as in etcd. Whoever asks for a
-revision before the window gets 410 Expired.
+The window holds the latest changes of each resource. Watches read from it. A list at an older revision is rebuilt by
+undoing changes, so paged lists are consistent, as in etcd. A revision before the window gets 410 Expired.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from localkube.api import Object, Status
 WINDOW = 4096
 """Changes kept per resource."""
 SKIP = 100_000
-"""Revisions skipped after an unclean end: more than a power cut can take back."""
+"""Revisions skipped after an unclean shutdown: more than a power failure can lose."""
 
 Key = tuple[str, str]
 """Namespace (empty for cluster scope) and name: the order of lists."""
@@ -43,8 +42,8 @@ def clone(obj: Object) -> Object:
 class Stored:
     """``tail`` is the JSON text without apiVersion and kind, whose place depends on who asks.
 
-    The text is what is kept; the object is made from it when asked for. A present version keeps its object, a past one,
-    which only the window holds, does not: a pod is ten times as large as an object as it is as text.
+    The object is decoded on demand and cached only for the current version, because a decoded pod is ten times as large
+    as its text.
     """
 
     revision: int
@@ -63,7 +62,7 @@ class Stored:
 
     @property
     def obj(self) -> Object:
-        """Not to be changed."""
+        """The decoded object, which must not be modified."""
         if self._obj is not None:
             return self._obj
         made = self.copy()
@@ -72,13 +71,13 @@ class Stored:
         return made
 
     def copy(self) -> Object:
-        """The caller's own."""
+        """Return a copy that the caller may modify."""
         head: Object = {"apiVersion": self.api_version, "kind": self.kind}
         head.update(msgspec.json.decode(self.tail))
         return head
 
     def retire(self) -> None:
-        """There is a newer version now."""
+        """Mark this version as superseded."""
         self._obj, self._past = None, True
 
 
@@ -254,7 +253,7 @@ class Store:
         return found
 
     def wakeup(self, *resources: str) -> tuple[asyncio.Event, Callable[[], None]]:
-        """An event that is set at each change of these resources, and the function that gives it back."""
+        """Return an event that is set on each change of these resources, and a function to unsubscribe."""
         event = asyncio.Event()
         shelves = [self.shelf(resource) for resource in resources]
         for shelf in shelves:

@@ -1,9 +1,8 @@
 """Keeps localkube and the operator running, detached from any terminal: ``python -m localkube.supervisor HOME``.
 
-One supervisor per home: it holds a lock for as long as it lives, which the kernel lets go however it dies. What it runs
-stands in ``HOME/run/services.json``; each service's pid and start time stand in ``HOME/run/NAME.json``, so that a new
-supervisor takes over services that an earlier one, killed, has left running. Services that die are started again, with
-growing pauses while they die young.
+Each home has one supervisor, which holds a lock that the kernel releases when it exits. ``HOME/run/services.json``
+lists the services. ``HOME/run/NAME.json`` has each one's PID and start time, so that a new supervisor can adopt the
+services of a killed one. A service that exits is restarted, with backoff if it keeps failing early.
 """
 
 from __future__ import annotations
@@ -53,13 +52,13 @@ class ServiceStatus:
 
 
 def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> bool:
-    """Have these services running, in this order; False if they already were. Returns when each has been started.
+    """Start these services in order and wait until all have started. Return False if they were already running.
 
-    Others than those that run now replace them.
+    They replace any other running services.
 
     :raises SupervisorError: the supervisor ended, or took longer.
     """
-    run = _folder(home)
+    run = _directory(home)
     spec = json.dumps([asdict(service) for service in services], indent=1)
     file = run / "services.json"
     if _supervisor(home):
@@ -91,7 +90,7 @@ def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> boo
 
 
 def stop(home: Path) -> None:
-    """End supervisor and services, last started first, and whatever is left of the pods of this home.
+    """Stop supervisor and services, last started first, and whatever is left of the pods of this home.
 
     Pods end cleanly if a service sees to that (localkube does, on SIGUSR1).
     """
@@ -111,7 +110,7 @@ class _Keeper:
 
     def __init__(self, home: Path, service: Service) -> None:
         self.service = service
-        self._run = _folder(home)
+        self._run = _directory(home)
         self._record = self._run / f"{service.name}.json"
 
     def found(self) -> int:
@@ -145,7 +144,7 @@ class _Keeper:
             asked.cancel()
 
     async def end(self, number: str = "") -> int:
-        """Stop it if it runs. Always 0: the pid of nothing."""
+        """Stop the service if it is running. Return 0, meaning no PID."""
         if pid := self.found():
             processes.send(pid, signal.Signals[number or self.service.stop])
             try:
@@ -161,9 +160,9 @@ class _Keeper:
             record = json.loads(self._record.read_text())
         except (OSError, ValueError):
             return False
-        return bool(record.items() >= self._wanted().items())
+        return bool(record.items() >= self._desired().items())
 
-    def _wanted(self) -> dict[str, object]:
+    def _desired(self) -> dict[str, object]:
         return {"command": list(self.service.command), "environment": dict(self.service.environment)}
 
     def _start(self) -> subprocess.Popen[bytes]:
@@ -177,14 +176,14 @@ class _Keeper:
                 cwd="/",
                 start_new_session=True,
             )
-        record = {"pid": child.pid, "started": _start_time(child.pid), **self._wanted()}
+        record = {"pid": child.pid, "started": _start_time(child.pid), **self._desired()}
         draft = self._record.with_suffix(".new")
         draft.write_text(json.dumps(record))
         draft.replace(self._record)
         return child
 
 
-def _folder(home: Path) -> Path:
+def _directory(home: Path) -> Path:
     run = home / "run"
     run.mkdir(parents=True, exist_ok=True)
     return run
@@ -192,7 +191,7 @@ def _folder(home: Path) -> Path:
 
 def _services(home: Path) -> list[Service]:
     try:
-        return [Service(**entry) for entry in json.loads((_folder(home) / "services.json").read_text())]
+        return [Service(**entry) for entry in json.loads((_directory(home) / "services.json").read_text())]
     except FileNotFoundError:
         return []
 
@@ -214,7 +213,7 @@ def _start_time(pid: int) -> str:
 
 def _supervisor(home: Path) -> int:
     """The pid of the supervisor that holds the lock of this home, 0 if none does."""
-    with (_folder(home) / "supervisor.lock").open("a+") as lock:
+    with (_directory(home) / "supervisor.lock").open("a+") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -229,16 +228,17 @@ def _stop_supervisor(home: Path, number: signal.Signals) -> None:
         processes.send(pid, number)
         while _supervisor(home) == pid:
             if time.monotonic() > end:
-                raise SupervisorError(f"supervisor {pid} does not end: see {home}/run/supervisor.log")
+                raise SupervisorError(f"supervisor {pid} did not stop: see {home}/run/supervisor.log")
             time.sleep(0.02)
 
 
 @contextlib.contextmanager
 def _lock(home: Path) -> Iterator[None]:
+    """Hold the home's lock. Status checks also take it briefly.
+
+    :raises BlockingIOError: another supervisor holds it.
     """
-    :raises BlockingIOError: another supervisor has it (who only looks has it for an instant)
-    """
-    with (_folder(home) / "supervisor.lock").open("a+") as lock:
+    with (_directory(home) / "supervisor.lock").open("a+") as lock:
         for _ in range(50):
             with contextlib.suppress(BlockingIOError):
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

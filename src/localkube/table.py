@@ -19,7 +19,7 @@ _STEP = re.compile(r"\[(\d+)\]|([^.\[\]]+)")
 
 
 def age(text: str | None, until: datetime | None = None) -> str:
-    """In the largest unit of which there are at least two; until now if nothing else is said."""
+    """Format an age in the largest unit that fits at least twice. ``until`` defaults to now."""
     if not text:
         return "<unknown>"
     seconds = max(0, int(((until or datetime.now(UTC)) - datetime.fromisoformat(text)).total_seconds()))

@@ -1,4 +1,4 @@
-"""Whether an object is valid: custom resources against their structural schema, by jsonschema-rs.
+"""Validation of custom resources against their structural schema, with jsonschema-rs.
 
 CEL rules (``x-kubernetes-validations``) are not evaluated. Codes, reasons and fields are Kubernetes', the wording is
 jsonschema-rs's.

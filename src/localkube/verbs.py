@@ -13,11 +13,11 @@ from typing import Any
 
 from localkube import admission, errors, write_steps
 from localkube import apply as ssa
-from localkube.allocator import Addressing
+from localkube.allocator import Allocator
 from localkube.api import Object, Status
 from localkube.names import generated
 from localkube.patches import merge
-from localkube.read_verbs import Reading
+from localkube.read_verbs import ReadVerbs
 from localkube.registry import Kind, Registry
 from localkube.store import Key, Store, Stored, clone
 from localkube.validation import Cause, invalid
@@ -40,12 +40,12 @@ class Deletion:
     propagation: str = ""
 
 
-class Verbs(Reading):
+class Verbs(ReadVerbs):
     """Implements :class:`localkube.api.Api`."""
 
     def __init__(self, store: Store, registry: Registry) -> None:
         super().__init__(store, registry)
-        self.addressing = Addressing(store)
+        self.allocator = Allocator(store)
         for stored in store.page(CRDS, ""):
             registry.add_crd(stored.obj)
         for name in ("default", "kube-system", "kube-public", "kube-node-lease"):
@@ -85,7 +85,7 @@ class Verbs(Reading):
         ssa.record(metadata, managers)
         admission.late(kind, obj)
         if kind.resource == "services":
-            self.addressing.complete(obj, dry_run=call.dry_run)
+            self.allocator.complete(obj, dry_run=call.dry_run)
         return self._write(kind, key, obj, call)
 
     def _key(self, kind: Kind, metadata: Object) -> Key:
@@ -125,7 +125,7 @@ class Verbs(Reading):
     def change(
         self, resource: str, key: Key, change: Callable[[Object], Any], subresource: str = "", call: Call = CALL
     ) -> Object:
-        """Writes what ``change`` makes of the present object."""
+        """Store the result of applying ``change`` to the current object."""
         kind = self.kind(resource, call.version)
         old = self.read(kind, *key)
         present = {**old.obj, "apiVersion": kind.api_version}
@@ -142,7 +142,7 @@ class Verbs(Reading):
     def apply(
         self, resource: str, key: Key, config: Object, *, subresource: str = "", call: Call = CALL
     ) -> tuple[Object, bool]:
-        """Server-side apply; the second is whether the object was created."""
+        """Perform a server-side apply. Return the object and whether it was created."""
         kind = self.kind(resource, call.version)
         metadata = config.get("metadata") or {} if isinstance(config, dict) else {}
         if metadata.get("managedFields"):
@@ -190,7 +190,7 @@ class Verbs(Reading):
         new = clone(write_steps.carry(kind, old.obj, new, subresource))
         write_steps.complete(kind, new, new=False)
         if kind.resource == "services":
-            self.addressing.complete(new, dry_run=call.dry_run)
+            self.allocator.complete(new, dry_run=call.dry_run)
         write_steps.check(kind, new, old.obj)
         if kind.generated and write_steps.desired(kind, new) != write_steps.desired(
             kind, old.obj | {"apiVersion": new["apiVersion"]}
@@ -283,7 +283,7 @@ class Verbs(Reading):
 
     @staticmethod
     def _grace(kind: Kind, old: Object, asked: int | None) -> int:
-        """Only pods that a node has taken are given time; a pod that has ended needs none."""
+        """Return the grace period. Only scheduled pods that have not finished get one."""
         if kind.kind != "Pod" or not old["spec"].get("nodeName"):
             return 0
         if (old.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
@@ -316,7 +316,7 @@ class Verbs(Reading):
 
     @staticmethod
     def _finished(kind: Kind, old: Object, new: Object) -> bool:
-        """Whether this update takes away the last thing that kept a deleted object."""
+        """True if this update removes the last obstacle to deleting a terminating object."""
         if "deletionTimestamp" not in old["metadata"] or new["metadata"].get("finalizers"):
             return False
         if kind.kind == "Namespace":
@@ -326,7 +326,7 @@ class Verbs(Reading):
     def _remove(self, kind: Kind, key: Key, last: Object) -> Object:
         stored = self.store.delete(kind.resource, key, last)
         if kind.resource == "services":
-            self.addressing.forget(last)
+            self.allocator.forget(last)
         if kind.resource == CRDS:
             self.registry.remove_crd(last)
         elif kind.crd is not None and not self.store.shelf(kind.resource).objects:
@@ -336,7 +336,7 @@ class Verbs(Reading):
         return self._shown(kind, stored)
 
     def _purge(self, definition: Object) -> None:
-        """Deletes the resources of a CRD that goes, then, once none is left, lets the CRD itself go."""
+        """Delete the resources of a terminating CRD, then the CRD itself."""
         name = definition["metadata"]["name"]
         kind = self.registry.stored(name)
         for stored in list(self.store.page(name, "")):

@@ -1,7 +1,7 @@
 """A watch stream: what exists, then each change, as lines of JSON.
 
-What leaves the selector is told as DELETED, what enters it as ADDED. Several events are written at once when several
-are there; a reader that is slower than the window is told 410 and must list again.
+An object that stops matching the selector is sent as DELETED, and one that starts matching as ADDED. Events are written
+in batches. A client that falls behind the window gets 410 and must list again.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ class Watch:
                 line = self._tell(change)
                 if line:
                     lines.append(line)
-        # Nothing else of this resource happened until now. What does while the lines are sent is told next time.
+        # There are no other changes up to now. Changes made while sending go into the next batch.
         self._revision = max(self._revision, self._store.revision)
         return lines
 
@@ -113,7 +113,7 @@ class Watch:
         return b'{"type":"%b","object":%b}\n' % (kind, self._render(stored))
 
     def _bookmark(self) -> bytes:
-        """Up to here everything was told. The reader goes on from it, so it must not be later than that."""
+        """Return a bookmark. The client resumes from it, so it must not be ahead of the events sent."""
         tail = msgspec.json.encode({"metadata": {"resourceVersion": str(self._revision)}})
         return b'{"type":"BOOKMARK","object":%b%b}\n' % (self._target.kind.head, tail[1:])
 

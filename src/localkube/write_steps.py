@@ -25,7 +25,7 @@ CARRIED = ("uid", "creationTimestamp", "generation", "deletionTimestamp", "delet
 
 @dataclass(frozen=True)
 class Call:
-    """Who calls and how. ``validation`` is Ignore, Warn or Strict; what Warn says is added to ``warnings``."""
+    """The caller and its options. ``validation`` is Ignore, Warn or Strict; Warn appends to ``warnings``."""
 
     manager: str = "localkube"
     version: str = ""
@@ -162,7 +162,7 @@ def carry(kind: Kind, old: Object, new: Object, subresource: str) -> Object:
 
 
 def same(old: Object, new: Object) -> bool:
-    """But for the version, and for when a manager that changed nothing came by again."""
+    """True if the objects differ only in their version and their managers' timestamps."""
 
     def bare(obj: Object) -> tuple[Object, Object, list[Object]]:
         metadata = {k: v for k, v in obj["metadata"].items() if k not in ("resourceVersion", "managedFields")}
@@ -173,6 +173,6 @@ def same(old: Object, new: Object) -> bool:
 
 
 def desired(kind: Kind, obj: Object) -> Object:
-    """What ``metadata.generation`` counts the changes of."""
+    """Return the part of the object whose changes increment ``metadata.generation``."""
     outside = {"metadata", "status"} if kind.has_status or kind.crd is None else {"metadata"}
     return {k: v for k, v in obj.items() if k not in outside}

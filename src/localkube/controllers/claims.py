@@ -1,8 +1,7 @@
-"""PersistentVolumeClaims: bound at once to a folder on this machine.
+"""PersistentVolumeClaims: bound at once to a directory on this machine.
 
-The size is recorded, and enforced where that is asked for (:mod:`localkube.node.limited_volumes`). A claim that a pod
-still uses stays until the pod has gone, and its folder goes only with a claim that someone has deleted: a folder that
-belongs to no known claim is never touched.
+The size is enforced only with :mod:`localkube.node.limited_volumes`. A claim is protected while a pod uses it. Its
+directory is removed only when the claim is deleted; directories of unknown claims are never touched.
 """
 
 from __future__ import annotations
@@ -87,12 +86,12 @@ class Claims:
             meta["name"] in _used(p) for p in self.api.list("pods", meta["namespace"])
         ):
             return
-        folder = claim_directory(self.home, claim)
-        deleted = folder.with_name(f".deleted-{folder.name}")
+        directory = claim_directory(self.home, claim)
+        deleted = directory.with_name(f".deleted-{directory.name}")
         if self.limited:
-            limited_volumes.remove(folder)
-        if folder.exists():
-            folder.rename(deleted)
+            limited_volumes.remove(directory)
+        if directory.exists():
+            directory.rename(deleted)
         left = [finalizer for finalizer in finalizers if finalizer != PROTECTION]
         self.api.patch(CLAIMS, meta["namespace"], meta["name"], {"metadata": {"finalizers": left or None}})
         asyncio.get_running_loop().run_in_executor(None, shutil.rmtree, deleted, True)

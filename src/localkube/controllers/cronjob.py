@@ -1,8 +1,8 @@
 """CronJobs: a Job at each time of a schedule, in UTC or ``timeZone``.
 
-Rules from the Kubernetes documentation ("CronJob"): of several times that have passed, as while the machine was off,
-the last one counts, unless ``startingDeadlineSeconds`` are over; ``concurrencyPolicy`` says what happens when the
-former Job still runs; finished Jobs beyond the history limits go, the oldest first.
+Rules from the Kubernetes documentation ("CronJob"): only the latest missed run is started, and only within
+``startingDeadlineSeconds``. ``concurrencyPolicy`` applies while the previous Job is running. Finished Jobs beyond the
+history limits are deleted, oldest first.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from localkube.api import Api, Object, Status
 from localkube.controllers.job import RESOURCE as JOBS
 from localkube.controllers.job import outcome
 from localkube.controllers.loop import Key, control
-from localkube.controllers.pods import is_going, keys_of, owned, reference_to
+from localkube.controllers.pods import is_terminating, keys_of, owned, reference_to
 from localkube.controllers.recorder import Recorder
 
 RESOURCE = "cronjobs.batch"
 LONGEST_SLEEP = 60.0
-"""Seconds: a machine's sleep stops the clock of our timers."""
+"""Maximum sleep in seconds, because timers do not advance while the machine is suspended."""
 
 
 async def run(api: Api) -> None:
@@ -38,14 +38,14 @@ class CronJobs:
     recorder: Recorder
 
     def reconcile(self, key: Key) -> float | None:
-        """Returns the seconds until the schedule has to be looked at again."""
+        """Return the seconds until the schedule must be checked again."""
         try:
             owner = self.api.get(RESOURCE, *key)
         except Status as status:
             if status.code == 404:
                 return None
             raise
-        if is_going(owner):
+        if is_terminating(owner):
             return None
         self._forget(owner)
         at = None
@@ -62,12 +62,12 @@ class CronJobs:
 
     def _forget(self, owner: Object) -> None:
         for kind, limit in (("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")):
-            ended = [job for job in owned(self.api, JOBS, owner) if outcome(job) == kind and not is_going(job)]
+            ended = [job for job in owned(self.api, JOBS, owner) if outcome(job) == kind and not is_terminating(job)]
             for job in ended[: max(0, len(ended) - owner["spec"][limit])]:
                 self._delete(owner, job)
 
     def _start(self, owner: Object, at: datetime) -> bool:
-        """Make the Job of this time, if the policy lets it."""
+        """Create the Job for this time if the concurrency policy allows it."""
         running = [job for job in owned(self.api, JOBS, owner) if not outcome(job)]
         policy = owner["spec"]["concurrencyPolicy"]
         if running and policy == "Forbid":
@@ -108,7 +108,7 @@ class CronJobs:
 
 
 def due(owner: Object, now: datetime) -> datetime | None:
-    """The last time of the schedule that has passed and was not served."""
+    """Return the latest scheduled time that is due and has no Job yet."""
     earlier = (owner.get("status") or {}).get("lastScheduleTime") or owner["metadata"]["creationTimestamp"]
     since = datetime.fromisoformat(earlier)
     deadline = owner["spec"].get("startingDeadlineSeconds")
@@ -120,7 +120,7 @@ def due(owner: Object, now: datetime) -> datetime | None:
 
 
 def _job(owner: Object, at: datetime) -> Object:
-    """Its name holds the minute, so that no time is served twice."""
+    """Build the Job. Its name contains the scheduled minute, which prevents duplicates."""
     template = copy.deepcopy(owner["spec"]["jobTemplate"])
     metadata = template.get("metadata") or {}
     scheduled = {"batch.kubernetes.io/cronjob-scheduled-timestamp": _text(at)}

@@ -1,12 +1,12 @@
-"""Deployments: any pods of one template, replaced without taking all of them away.
+"""The Deployment controller.
 
 Rules from the Kubernetes documentation ("Deployments"): during a rolling update there are never more pods than
 ``replicas`` + ``maxSurge``, and never fewer available ones than ``replicas`` - ``maxUnavailable`` if there were as many
 before; with Recreate the old pods go first. A pod is available when it has been ready for ``minReadySeconds``. It has
 the hash of the template that it was made from.
 
-There are no ReplicaSets between a Deployment and its pods: they would only serve a way back to an earlier template
-(``kubectl rollout undo``). What else localkube does not do is said by an event of the Deployment.
+There are no ReplicaSets, which only ``kubectl rollout undo`` would need. Other unsupported features are reported in an
+event.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import (
     create_pod,
     delete_pod,
-    is_going,
-    is_over,
+    is_finished,
     is_ready,
+    is_terminating,
     keys_of,
     owned,
     revision,
@@ -54,7 +54,7 @@ class Deployments:
             if status.code == 404:
                 return None
             raise
-        if not is_going(owner):
+        if not is_terminating(owner):
             if fields := [name for name in UNSUPPORTED if owner["spec"].get(name)]:
                 message = f"localkube does not do {', '.join(fields)}; a real cluster does"
                 self.recorder.record(owner, "NotSupported", message, warning=True)
@@ -62,28 +62,28 @@ class Deployments:
         return self._write_status(owner, self._pods(owner))
 
     def _pods(self, owner: Object) -> list[Object]:
-        return [pod for pod in owned(self.api, "pods", owner) if not is_going(pod)]
+        return [pod for pod in owned(self.api, "pods", owner) if not is_terminating(pod)]
 
     def _act(self, owner: Object, pods: Sequence[Object]) -> None:
-        """Do what may be done now; the next event brings the next step."""
-        for pod in [pod for pod in pods if is_over(pod)]:
+        """Take the steps that are possible now. Later events trigger the rest."""
+        for pod in [pod for pod in pods if is_finished(pod)]:
             delete_pod(self.api, self.recorder, owner, pod)
-        wanted, current = owner["spec"]["replicas"], revision(owner["spec"]["template"])
-        running = [pod for pod in pods if not is_over(pod)]
+        desired, current = owner["spec"]["replicas"], revision(owner["spec"]["template"])
+        running = [pod for pod in pods if not is_finished(pod)]
         new = [pod for pod in running if pod["metadata"]["labels"].get(HASH) == current]
         old = [pod for pod in running if pod not in new]
         if owner["spec"]["strategy"]["type"] == "Recreate":
             surge, least = 0, 0
         else:
             surge, least = _limits(owner)
-        for _ in range(min(wanted - len(new), wanted + surge - len(running))):
+        for _ in range(min(desired - len(new), desired + surge - len(running))):
             create_pod(self.api, self.recorder, owner, f"{owner['metadata']['name']}-{current}-", {HASH: current})
-        for pod in [*_first_to_go(new)[: max(0, len(new) - wanted)], *_replaceable(owner, new, old, least)]:
+        for pod in [*_deletion_order(new)[: max(0, len(new) - desired)], *_replaceable(owner, new, old, least)]:
             delete_pod(self.api, self.recorder, owner, pod)
 
     def _write_status(self, owner: Object, pods: Sequence[Object]) -> float | None:
         """A count of zero is left out, as Kubernetes does."""
-        meta, wanted = owner["metadata"], owner["spec"]["replicas"]
+        meta, desired = owner["metadata"], owner["spec"]["replicas"]
         before = owner.get("status") or {}
         current, ready = revision(owner["spec"]["template"]), sum(map(is_ready, pods))
         waits = [seconds for pod in pods if (seconds := _available_in(owner, pod)) is not None]
@@ -93,7 +93,7 @@ class Deployments:
             "updatedReplicas": sum(pod["metadata"]["labels"].get(HASH) == current for pod in pods),
             "readyReplicas": ready,
             "availableReplicas": available,
-            "unavailableReplicas": max(0, wanted - available),
+            "unavailableReplicas": max(0, desired - available),
         }
         status: Object = {"observedGeneration": meta["generation"]}
         status |= {name: count or None for name, count in counts.items()}
@@ -109,12 +109,12 @@ class Deployments:
 
 
 def _limits(owner: Object) -> tuple[int, int]:
-    """How many pods there may be beyond those wanted, and how many must stay ready."""
-    wanted = owner["spec"]["replicas"]
+    """Return the maximum surge and the minimum number of available pods."""
+    desired = owner["spec"]["replicas"]
     rolling = owner["spec"]["strategy"].get("rollingUpdate") or {}
-    surge = _number(rolling.get("maxSurge", 0), wanted, up=True)
-    unavailable = _number(rolling.get("maxUnavailable", 0), wanted, up=False)
-    return surge, wanted - min(wanted, unavailable if surge or unavailable else 1)
+    surge = _number(rolling.get("maxSurge", 0), desired, up=True)
+    unavailable = _number(rolling.get("maxUnavailable", 0), desired, up=False)
+    return surge, desired - min(desired, unavailable if surge or unavailable else 1)
 
 
 def _number(value: int | str, whole: int, *, up: bool) -> int:
@@ -125,8 +125,8 @@ def _number(value: int | str, whole: int, *, up: bool) -> int:
     return -(-share // 100) if up else share // 100
 
 
-def _first_to_go(pods: Sequence[Object]) -> list[Object]:
-    """Those that serve nobody first, then the youngest."""
+def _deletion_order(pods: Sequence[Object]) -> list[Object]:
+    """Sort pods for deletion: unready ones first, then the newest."""
     youngest_first = list(reversed(pods))
     return sorted(youngest_first, key=is_ready)
 
@@ -142,12 +142,12 @@ def _available_in(owner: Object, pod: Object) -> float | None:
 
 
 def _replaceable(owner: Object, new: Sequence[Object], old: Sequence[Object], least: int) -> list[Object]:
-    """Old pods that may go now: those that are not ready cost nothing, the others must leave enough available ones."""
+    """Return the old pods that can be deleted without violating minimum availability."""
     available = [pod for pod in [*new, *old] if _available_in(owner, pod) == 0]
-    room = len(new) + len(old) - least - sum(pod not in available for pod in new)
+    budget = len(new) + len(old) - least - sum(pod not in available for pod in new)
     spare = len(available) - least
-    unready = [pod for pod in old if not is_ready(pod)][: max(0, room)]
-    ready = [pod for pod in old if is_ready(pod)][: max(0, min(spare, room - len(unready)))]
+    unready = [pod for pod in old if not is_ready(pod)][: max(0, budget)]
+    ready = [pod for pod in old if is_ready(pod)][: max(0, min(spare, budget - len(unready)))]
     return [*unready, *ready]
 
 
@@ -157,12 +157,11 @@ def _available(before: Object, holds: bool) -> Object:
 
 
 def _progressing(owner: Object, before: Object, status: Object) -> Object:
-    """Whether the present template is on its way to all pods, has arrived or is late.
+    """Compute the ``Progressing`` condition.
 
-    Once it has arrived, that stays said, whatever becomes of the pods. Each step forward gives a rollout its whole time
-    again.
+    A completed rollout stays completed even if pods fail later. Any progress restarts the deadline.
     """
-    earlier = _former(before, "Progressing")
+    earlier = _previous(before, "Progressing")
     total, updated, available = (status[name] or 0 for name in ("replicas", "updatedReplicas", "availableReplicas"))
     if earlier.get("reason") == ARRIVED and total == updated:
         return earlier
@@ -182,7 +181,7 @@ def _progressing(owner: Object, before: Object, status: Object) -> Object:
     return _condition(before, "Progressing", UPDATED, "Pods of the present template are made.", moved=moved)
 
 
-def _former(status: Object, kind: str) -> Object:
+def _previous(status: Object, kind: str) -> Object:
     conditions: list[Object] = status.get("conditions") or []
     return next((condition for condition in conditions if condition["type"] == kind), {})
 
@@ -192,7 +191,7 @@ def _condition(
 ) -> Object:
     """Its time of transition changes only with its status, that of its update also when something ``moved``."""
     condition = {"type": kind, "status": str(holds), "reason": reason, "message": message}
-    earlier = _former(before, kind)
+    earlier = _previous(before, kind)
     same = earlier.get("status") == str(holds)
     condition["lastTransitionTime"] = earlier["lastTransitionTime"] if same else now()
     condition["lastUpdateTime"] = earlier["lastUpdateTime"] if same and not moved else now()

@@ -1,9 +1,8 @@
 """Endpoints and EndpointSlices.
 
-A service with a selector has the Endpoints of its pods. One without keeps the Endpoints that someone else writes:
-Patroni holds its leader lock in their annotations, and a foreign write to that object demotes the primary, so they are
-only read. Slices mirror the Endpoints in both cases. When a service goes, the Endpoints of its name go (Kubernetes does
-the same).
+A Service with a selector gets Endpoints for its pods. Endpoints of other Services are only read: Patroni keeps its
+leader lock in their annotations, and a foreign write would demote the primary. Slices mirror the Endpoints in both
+cases. As in Kubernetes, deleting a Service also deletes its Endpoints.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from typing import Any
 
 from localkube.api import Api, Event, Object, Status
 from localkube.controllers.loop import Key, control
-from localkube.controllers.pods import is_going, is_ready
+from localkube.controllers.pods import is_ready, is_terminating
 
 SLICES = "endpointslices.discovery.k8s.io"
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -34,7 +33,7 @@ class Endpoints:
     api: Api
 
     def keys(self, event: Event) -> Iterable[Key]:
-        """("gone", …) for a service that went, else ("there", …): only the former may take Endpoints away."""
+        """Yield ("gone", …) for a deleted Service, else ("there", …). Only "gone" may delete Endpoints."""
         namespace, name = event.object["metadata"]["namespace"], event.object["metadata"]["name"]
         if event.resource != "pods":
             gone = event.type == "DELETED" and event.resource == "services"
@@ -75,9 +74,9 @@ class Endpoints:
         elif (existing.get("subsets") or []) != subsets:
             self.api.patch("endpoints", meta["namespace"], meta["name"], {"subsets": subsets or None})
 
-    def _write_slices(self, namespace: str, service: str, wanted: list[Object]) -> None:
+    def _write_slices(self, namespace: str, service: str, desired: list[Object]) -> None:
         existing = {s["metadata"]["name"]: s for s in self.api.list(SLICES, namespace, labels={SERVICE_NAME: service})}
-        for piece in wanted:
+        for piece in desired:
             name = piece["metadata"]["name"]
             old = existing.pop(name, None)
             if old is None:
@@ -97,7 +96,7 @@ def _subsets(service: Object, pods: list[Object]) -> list[Object]:
     groups: dict[tuple[tuple[str, int, str], ...], Object] = {}
     for pod in sorted(pods, key=lambda pod: str(pod["metadata"]["name"])):
         status = pod.get("status") or {}
-        leaving = is_going(pod) and not everyone
+        leaving = is_terminating(pod) and not everyone
         if not status.get("podIP") or status.get("phase") in ("Succeeded", "Failed") or leaving:
             continue
         ports = tuple(_ports(service, pod))

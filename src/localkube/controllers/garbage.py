@@ -1,8 +1,8 @@
 """Garbage collection by owner references.
 
-An object goes when none of its owners exists. *Background*: after the owner has gone. *Foreground*: the owner, marked
-by a finalizer, waits for the dependents that block it. *Orphan*: the references to the owner are removed first, then it
-goes. (Kubernetes documentation, "Garbage Collection".)
+An object is deleted when none of its owners exists. *Background* deletes the owner first. *Foreground* keeps the owner
+until its blocking dependents are deleted. *Orphan* removes the references to the owner, then the owner. (Kubernetes
+documentation, "Garbage Collection".)
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Served:
 
 
 def served(api: Api) -> list[Served]:
-    """Every kind that objects can be of now."""
+    """Return all kinds that are currently served."""
     kinds = {k.resource: Served(k.resource, k.kind, k.group, k.namespaced) for k in _BUILT_IN.all()}
     for crd in api.list(CRDS):
         spec = crd["spec"]
@@ -40,7 +40,7 @@ def served(api: Api) -> list[Served]:
 
 
 async def run(api: Api) -> None:
-    """For ever; begins anew when a kind comes or goes."""
+    """Collect until cancelled. Restart whenever a CRD is added or removed."""
     while True:
         collector = Collector(api, served(api))
         async with contextlib.aclosing(api.watch(*collector.resources)) as events:  # type: ignore[type-var]
@@ -56,7 +56,7 @@ async def run(api: Api) -> None:
 
 
 class Collector:
-    """Knows who names whom as owner.
+    """Tracks owners and their dependents.
 
     An owner's deletion is carried out only when the event of it has been read: events come in order, so every dependent
     that was made before is known by then.
@@ -115,7 +115,7 @@ class Collector:
         return None
 
     def _has_owner(self, obj: Object) -> bool:
-        """Whether any of its owners exists."""
+        """True if any of the object's owners exists."""
         meta = obj["metadata"]
         for reference in meta.get("ownerReferences") or []:
             group = reference["apiVersion"].rpartition("/")[0]

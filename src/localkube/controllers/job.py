@@ -1,8 +1,8 @@
-"""Jobs: one pod that has to succeed once, made anew after a failure, with growing pauses (``backoffLimit`` times).
+"""The Job controller: one pod that must succeed once, retried up to ``backoffLimit`` times.
 
-Rules from the Kubernetes documentation ("Jobs"): a pod that failed stays, for its log; the pauses are 10, 20, 40 … 600
-seconds; a finished Job goes ``ttlSecondsAfterFinished`` after its end, with its pods. What else a Job can ask for
-(several pods, restarts in place, a deadline) is refused by an event, and then nothing is started.
+Rules from the Kubernetes documentation ("Jobs"): failed pods are kept for their logs, and the backoff is 10, 20, 40 …
+600 seconds. A finished Job and its pods are deleted after ``ttlSecondsAfterFinished``. A Job with unsupported features
+(parallelism, restarts in place, a deadline) gets an event and is not started.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import (
     create_pod,
     delete_pod,
-    is_going,
-    is_over,
+    is_finished,
     is_ready,
+    is_terminating,
     keys_of,
     owned,
     phase,
@@ -63,7 +63,7 @@ class Jobs:
             if status.code == 404:
                 return None
             raise
-        if is_going(job):
+        if is_terminating(job):
             return None
         if outcome(job):
             return self._retire(job)
@@ -75,9 +75,9 @@ class Jobs:
         pause = None
         verdict = _verdict(job, pods)
         if verdict:
-            for pod in [pod for pod in pods if not is_over(pod) and not is_going(pod)]:
+            for pod in [pod for pod in pods if not is_finished(pod) and not is_terminating(pod)]:
                 delete_pod(self.api, self.recorder, job, pod)
-        elif all(map(is_over, pods)):
+        elif all(map(is_finished, pods)):
             pause = _pause(pods)
             if not pause:
                 create_pod(self.api, self.recorder, job, f"{job['metadata']['name']}-", {})
@@ -85,7 +85,7 @@ class Jobs:
         return pause
 
     def _retire(self, job: Object) -> float | None:
-        """Delete it when its time after the end is over."""
+        """Delete a finished Job when its TTL expires."""
         keep = job["spec"].get("ttlSecondsAfterFinished")
         if keep is None:
             return None
@@ -99,7 +99,7 @@ class Jobs:
 
     def _write_status(self, job: Object, pods: Sequence[Object], verdict: Sequence[Object]) -> None:
         meta, before = job["metadata"], job.get("status") or {}
-        active = [pod for pod in pods if not is_over(pod) and not is_going(pod)]
+        active = [pod for pod in pods if not is_finished(pod) and not is_terminating(pod)]
         status: Object = {
             "startTime": before.get("startTime") or now(),
             "active": len(active) or None,

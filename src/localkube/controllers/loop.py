@@ -1,7 +1,7 @@
-"""What every controller is: watch, note which objects are touched, bring each to what it should be.
+"""The reconcile loop that the controllers share.
 
-Level-triggered: a reconcile reads the state, never the event; one that fails is tried again with growing pauses. One
-that waits for a time returns the seconds until then.
+It is level-triggered: a reconcile reads the current state, never the event. Failures are retried with backoff. A
+reconcile can return a delay in seconds to be called again.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ async def control(
     keys: Callable[[Event], Iterable[Key]],
     reconcile: Callable[[Key], float | None],
 ) -> None:
-    """For ever. ``keys`` names what an event touches; ``reconcile`` is called once for many events in a row."""
+    """Run until cancelled. ``keys`` maps an event to the keys to reconcile; duplicates are merged."""
     pending: dict[Key, None] = {}
     failures: dict[Key, int] = {}
     timers: dict[Key, asyncio.TimerHandle] = {}

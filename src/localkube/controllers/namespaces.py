@@ -1,4 +1,4 @@
-"""Namespaces: a default service account in each, and nothing left of one that is deleted."""
+"""The namespace controller: creates default service accounts and empties deleted namespaces."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Namespaces:
             self.api.create("serviceaccounts", {"metadata": {"name": "default", "namespace": name}})
 
     def _empty(self, namespace: Object) -> None:
-        """Raises a 409, which brings another round, while something is left."""
+        """Delete the namespace's objects. Raises 409, to be retried, while any remain."""
         name = namespace["metadata"]["name"]
         left = 0
         for kind in served(self.api):

@@ -1,4 +1,4 @@
-"""What the controllers of workloads ask of pods, and how they make one from a template."""
+"""Pod helpers for the workload controllers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def is_ready(pod: Object) -> bool:
     return any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
 
 
-def is_going(pod: Object) -> bool:
+def is_terminating(pod: Object) -> bool:
     return bool(pod["metadata"].get("deletionTimestamp"))
 
 
@@ -30,7 +30,7 @@ def phase(pod: Object) -> str:
     return str((pod.get("status") or {}).get("phase", "Pending"))
 
 
-def is_over(pod: Object) -> bool:
+def is_finished(pod: Object) -> bool:
     return phase(pod) in ("Succeeded", "Failed")
 
 
@@ -72,7 +72,7 @@ def owned(api: Api, resource: str, owner: Object) -> list[Object]:
 
 
 def create_pod(api: Api, recorder: Recorder, owner: Object, prefix: str, labels: Object) -> None:
-    """One more pod of the owner's template, with these labels beside the template's."""
+    """Create a pod from the owner's template, with additional labels."""
     template = copy.deepcopy(owner["spec"]["template"])
     metadata = template.get("metadata") or {}
     pod = {

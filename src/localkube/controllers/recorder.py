@@ -1,4 +1,4 @@
-"""Kubernetes events: what happened to an object, repeated ones counted."""
+"""Recorder of Kubernetes events. Repeated events are counted."""
 
 from __future__ import annotations
 

@@ -1,10 +1,9 @@
 """StatefulSets: numbered pods with claims of their own.
 
-Rules from the Kubernetes documentation ("StatefulSets"): with OrderedReady pod N+1 is made only when 0…N are ready and
-a scale-down goes from the top, one at a time; with Parallel all at once. OnDelete never replaces a pod, RollingUpdate
-does from the top, one at a time, each after the higher ones are ready. Pods that fit and have no controller are taken
-over. A revision is a hash of the template; a pod carries that of the template it was made from. There are no
-ControllerRevision objects: nothing rolls back.
+Rules from the Kubernetes documentation ("StatefulSets"): OrderedReady creates pod N+1 once pods 0…N are ready, and
+scales down one pod at a time from the highest ordinal. Parallel does not wait. OnDelete never replaces a pod;
+RollingUpdate replaces each after all higher ones are ready. Matching pods without a controller are adopted. A revision
+is a hash of the template. There are no ControllerRevision objects and no rollbacks.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from dataclasses import dataclass
 
 from localkube.api import Api, Event, Object, Status
 from localkube.controllers.loop import Key, control
-from localkube.controllers.pods import is_going, is_over, is_ready, reference_to, revision
+from localkube.controllers.pods import is_finished, is_ready, is_terminating, reference_to, revision
 from localkube.controllers.recorder import Recorder
 
 REVISION = "controller-revision-hash"
@@ -67,7 +66,7 @@ class StatefulSets:
             name = pod["metadata"]["name"]
             if not name.startswith(prefix) or not name.removeprefix(prefix).isdigit():
                 continue
-            if not controllers and not is_going(pod) and not is_going(owner):
+            if not controllers and not is_terminating(pod) and not is_terminating(owner):
                 adopted = {"metadata": {"ownerReferences": [*references, reference_to(owner)]}}
                 pod = self.api.patch("pods", meta["namespace"], name, adopted)
                 controllers = [meta["uid"]]
@@ -76,27 +75,27 @@ class StatefulSets:
         return found
 
     def _act(self, owner: Object, pods: dict[int, Object]) -> None:
-        """Do what may be done now; the next event brings the next step."""
+        """Take the steps that are possible now. Later events trigger the rest."""
         spec = owner["spec"]
         first = (spec.get("ordinals") or {}).get("start", 0)
-        wanted = range(first, first + spec.get("replicas", 1))
+        desired = range(first, first + spec.get("replicas", 1))
         ordered = spec.get("podManagementPolicy", "OrderedReady") == "OrderedReady"
-        for ordinal in wanted:
+        for ordinal in desired:
             pod = pods.get(ordinal)
-            if pod and is_over(pod) and not is_going(pod):
+            if pod and is_finished(pod) and not is_terminating(pod):
                 self._delete(owner, pod)
             elif not pod:
                 self._create(owner, ordinal)
-            if ordered and not (pod and is_ready(pod) and not is_going(pod)):
+            if ordered and not (pod and is_ready(pod) and not is_terminating(pod)):
                 return
-        surplus = sorted((ordinal for ordinal in pods if ordinal not in wanted), reverse=True)
+        surplus = sorted((ordinal for ordinal in pods if ordinal not in desired), reverse=True)
         for ordinal in surplus:
-            if not is_going(pods[ordinal]):
+            if not is_terminating(pods[ordinal]):
                 self._delete(owner, pods[ordinal])
             if ordered:
                 return
         if not surplus:
-            self._roll(owner, {ordinal: pods[ordinal] for ordinal in wanted if ordinal in pods})
+            self._roll(owner, {ordinal: pods[ordinal] for ordinal in desired if ordinal in pods})
 
     def _roll(self, owner: Object, pods: dict[int, Object]) -> None:
         """Replace the highest outdated pod, if all above it are ready again."""
@@ -111,10 +110,10 @@ class StatefulSets:
                 ordinal >= partition
                 and pod["metadata"]["labels"].get(REVISION) != f"{owner['metadata']['name']}-{update}"
             ):
-                if not is_going(pod):
+                if not is_terminating(pod):
                     self._delete(owner, pod)
                 return
-            if is_going(pod) or not is_ready(pod):
+            if is_terminating(pod) or not is_ready(pod):
                 return
 
     def _create(self, owner: Object, ordinal: int) -> None:
@@ -172,11 +171,11 @@ class StatefulSets:
             present = status.reason == "AlreadyExists" and self.api.get(
                 "persistentvolumeclaims", meta["namespace"], name
             )
-            if not present or is_going(present):
+            if not present or is_terminating(present):
                 raise
 
     def _keep_claims(self, owner: Object) -> None:
-        """persistentVolumeClaimRetentionPolicy: whoever's end is to delete a claim becomes its owner."""
+        """Implement persistentVolumeClaimRetentionPolicy with owner references on the claims."""
         meta, spec = owner["metadata"], owner["spec"]
         policy = spec.get("persistentVolumeClaimRetentionPolicy") or {}
         when_deleted = policy.get("whenDeleted", "Retain") == "Delete"
@@ -216,7 +215,7 @@ class StatefulSets:
         meta, spec = owner["metadata"], owner["spec"]
         before = owner.get("status") or {}
         update = f"{meta['name']}-{revision(spec['template'])}"
-        live = [pod for pod in pods.values() if not is_going(pod)]
+        live = [pod for pod in pods.values() if not is_terminating(pod)]
         ready = [pod for pod in live if is_ready(pod)]
         updated = [pod for pod in live if pod["metadata"]["labels"].get(REVISION) == update]
         current = before.get("currentRevision") or update

@@ -1,7 +1,7 @@
 """One loopback address for each pod and each service, remembered across restarts.
 
-Addresses are handed out in turn, so that one just given back is not soon another's: a late connection then finds nobody
-rather than the wrong member.
+Addresses are allocated round-robin, so that a released one is not reused soon. A late connection then fails instead of
+reaching the wrong member.
 """
 
 from __future__ import annotations
@@ -29,15 +29,15 @@ class Addresses:
             saved = json.loads(path.read_text())
             self._owners, self._next = saved["owners"], saved["next"]
 
-    def take(self, owner: str, wanted: str = "") -> str:
+    def take(self, owner: str, desired: str = "") -> str:
         """The owner's address; the same one again for the same owner.
 
-        :raises AddressesError: ``wanted`` is outside the range or someone else's, or none is left.
+        :raises AddressesError: ``desired`` is outside the range or someone else's, or none is left.
         """
-        if wanted:
-            if ipaddress.IPv4Address(wanted) not in self._network or self._owners.get(wanted, owner) != owner:
-                raise AddressesError(f"{wanted} is not a free address of {self._network}")
-            return self._give(wanted, owner)
+        if desired:
+            if ipaddress.IPv4Address(desired) not in self._network or self._owners.get(desired, owner) != owner:
+                raise AddressesError(f"{desired} is not a free address of {self._network}")
+            return self._give(desired, owner)
         for address, holder in self._owners.items():
             if holder == owner:
                 return address

@@ -1,4 +1,4 @@
-"""The node: one task per pod of this machine, taken up again after a restart, and what the API server asks of it."""
+"""The node agent: runs one task per pod, adopts pods after a restart, and serves logs and exec."""
 
 from __future__ import annotations
 
@@ -30,9 +30,11 @@ TAKEOVER = 3.0
 
 @dataclass(frozen=True)
 class NodeSettings:
-    """``network`` is a range within 127.0.0.0/8; ``user`` runs the pods when localkube is root, empty for a
-    choice; without ``namespaces`` no PID namespace is made even where it is allowed; ``limited_volumes`` are as large
-    as their claims say."""
+    """Settings of the node.
+
+    ``network`` is a range within 127.0.0.0/8. ``user`` runs the pods if localkube is root (empty: automatic).
+    ``namespaces`` enables PID namespaces where permitted. ``limited_volumes`` enforces claim sizes.
+    """
 
     home: Path
     cache: Path
@@ -54,8 +56,8 @@ class Agent:
         self._settings = settings
         self._proxy = proxy
         self._access = access
-        for folder in (settings.home / "pods", settings.cache):
-            folder.mkdir(parents=True, exist_ok=True)
+        for directory in (settings.home / "pods", settings.cache):
+            directory.mkdir(parents=True, exist_ok=True)
         self._sandbox = probe(settings.home, settings.cache, user=settings.user, namespaces=settings.namespaces)
         self.addresses = Addresses(settings.network, settings.home / "addresses.json")
         self._pods: dict[str, Pod] = {}
@@ -63,7 +65,7 @@ class Agent:
         self._draining = False
 
     async def run(self, api: Api) -> None:
-        """Until cancelled; the pods' processes live on."""
+        """Run until cancelled. The pods' processes keep running."""
         settings = self._settings
         machine = Machine(
             name=settings.name,
@@ -78,7 +80,7 @@ class Agent:
             may_restart=self._may_restart,
         )
         self._register(api)
-        await self._end_strangers(api)
+        await self._remove_orphans(api)
         try:
             async for event in api.watch("pods", "secrets", "configmaps"):
                 self._on(machine, event)
@@ -90,9 +92,9 @@ class Agent:
             self._tasks.clear()
 
     async def drain(self, seconds: float = 30.0) -> None:
-        """End every pod's processes, with so much time for a clean stop. The objects stay: the next start resumes.
+        """Stop all pods with a grace period of ``seconds``. Their objects stay, so the next start resumes them.
 
-        Clients of services are let go first: a pooler waits for each of its own.
+        Service connections are closed first, because a pooler waits for its clients.
         """
         self._draining = True
         self._proxy.close()
@@ -123,12 +125,12 @@ class Agent:
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(running.adopted.wait(), TAKEOVER)
         try:
-            words, environment = running.command_in(command, tty=tty)
+            argv, environment = running.command_in(command, tty=tty)
         except StartError as error:
             raise Status(400, "BadRequest", str(error)) from None
         if tty:
-            return await terminal.start_in_terminal(words, environment, self._sandbox)
-        return await terminal.start(words, environment, stdin=stdin)
+            return await terminal.start_in_terminal(argv, environment, self._sandbox)
+        return await terminal.start(argv, environment, stdin=stdin)
 
     def cluster_ip(self, service: Object) -> str:
         meta = service["metadata"]
@@ -187,7 +189,7 @@ class Agent:
         if self._pods.get(pod.uid) is pod:
             del self._pods[pod.uid], self._tasks[pod.uid]
         if not done.cancelled() and (error := done.exception()):
-            LOG.error("pod %s/%s: begun anew after an error", pod.namespace, pod.name, exc_info=error)
+            LOG.error("pod %s/%s: restarting after an error", pod.namespace, pod.name, exc_info=error)
             asyncio.get_running_loop().call_later(RETRY, self._retry, machine, pod)
 
     def _retry(self, machine: Machine, pod: Pod) -> None:
@@ -226,13 +228,13 @@ class Agent:
             api.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": {}})
         api.patch("nodes", "", name, {"status": status}, subresource="status")
 
-    async def _end_strangers(self, api: Api) -> None:
-        """Pods that were deleted while localkube was away leave no process and no folder."""
+    async def _remove_orphans(self, api: Api) -> None:
+        """Remove the processes and directories of pods that were deleted while localkube was not running."""
         known = {pod["metadata"]["uid"][:8] for pod in api.list("pods")}
-        for folder in (self._settings.home / "pods").iterdir():
-            if folder.name not in known:
-                await processes.end_pod(folder)
-                await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
+        for directory in (self._settings.home / "pods").iterdir():
+            if directory.name not in known:
+                await processes.end_pod(directory)
+                await asyncio.to_thread(shutil.rmtree, directory, ignore_errors=True)
 
     async def _may_restart(self, namespace: str, pod: str) -> None:
         while self._draining or self._access.restart_held(namespace, pod):  # noqa: ASYNC110 - a rule has no event

@@ -1,9 +1,8 @@
-"""One container of a pod, from its first start to its last end.
+"""The lifecycle of one container, including restarts.
 
-What must survive localkube is on disk before it matters: the record with the id of a start is written before the
-start, and the shim writes its pid and the exit code itself. So whatever moment localkube is killed in, the next one
-finds either a running shim that carries the id, or the exit code, or remains without a shim, which it ends. A container
-counts as ended only when none of its processes is left.
+The state survives a crash of localkube. The record with the container ID is saved before the start, and the shim writes
+its own PID and the exit code. The next localkube therefore finds a running shim with that ID, an exit code, or orphaned
+processes, which it kills. A container counts as terminated only when all its processes have exited.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from localkube.controllers.recorder import now
 from localkube.node import inside, packages, probes, processes
 from localkube.node.environment import ConfigError, command_line, container_environment
 from localkube.node.images import Image
-from localkube.node.inside import Surroundings, resolve
+from localkube.node.inside import PodContext, resolve
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
 from localkube.node.sandbox import Launch
@@ -32,11 +31,11 @@ from localkube.node.volumes import MountError, link_postgresql, link_program
 
 BACK_OFF = 10.0
 BACK_OFF_LIMIT = 300.0
-FORGIVEN_AFTER = 600.0
-"""Seconds: the first pause before a repeated restart, the longest one, the run after which the count begins anew."""
+BACK_OFF_RESET = 600.0
+"""In seconds: the initial restart backoff, its limit, and the uptime after which it is reset."""
 
 LONGEST_MESSAGE = 4096
-"""Bytes that Kubernetes takes of a container's last message."""
+"""Kubernetes' limit on a termination message, in bytes."""
 SPAWN_POLL = 0.005
 UNSUPPORTED = {"startupProbe", "lifecycle"}
 
@@ -47,7 +46,7 @@ class StartError(Exception):
 
 @dataclass
 class Record:
-    """What the next localkube has to know. ``last`` is the previous ``terminated`` state."""
+    """State that survives a restart of localkube. ``last`` is the previous ``terminated`` state."""
 
     id: str = ""
     restarts: int = 0
@@ -59,13 +58,13 @@ class Record:
 class Container:
     """``changed`` is called after each change of what :meth:`status` says."""
 
-    def __init__(self, around: Surroundings, spec: Object, before: Object, changed: Callable[[], None]) -> None:
+    def __init__(self, context: PodContext, spec: Object, before: Object, changed: Callable[[], None]) -> None:
         """``before`` is its status as an earlier localkube wrote it, empty for a new one."""
-        self._around = around
+        self._context = context
         self.spec = spec
         self.name: str = spec["name"]
         self._changed = changed
-        self._file = around.folder / ".state" / f"{self.name}.json"
+        self._file = context.directory / ".state" / f"{self.name}.json"
         saved = json.loads(self._file.read_text()) if self._file.exists() else {}
         self._record = Record(**saved)
         self._stopping = asyncio.Event()
@@ -76,11 +75,11 @@ class Container:
 
     @property
     def root(self) -> Path:
-        return self._around.folder / self.name
+        return self._context.directory / self.name
 
     def log(self, restarts: int | None = None) -> Path:
         number = self._record.restarts if restarts is None else restarts
-        return self._around.folder / ".logs" / f"{self.name}.{number}.log"
+        return self._context.directory / ".logs" / f"{self.name}.{number}.log"
 
     @property
     def restarts(self) -> int:
@@ -128,7 +127,7 @@ class Container:
         await processes.kill_all(self._record.id, self._places())
 
     async def _end(self, grace: float) -> None:
-        shim, sandbox = self._shim, self._around.sandbox
+        shim, sandbox = self._shim, self._context.sandbox
         if not shim:
             return
         with contextlib.suppress(TimeoutError):
@@ -140,16 +139,16 @@ class Container:
                     await processes.ended(shim)
         await processes.kill_all(self._record.id, self._places())
 
-    def command_in(self, words: Sequence[str], *, tty: bool = False) -> tuple[list[str], dict[str, str]]:
-        """The words and environment that run a command in this container, as its user, in its root folder."""
-        program = self._around.sandbox.program(self._shim) if self._shim else 0
+    def command_in(self, argv: Sequence[str], *, tty: bool = False) -> tuple[list[str], dict[str, str]]:
+        """Return the argv and environment that run a command in this container, as its user."""
+        program = self._context.sandbox.program(self._shim) if self._shim else 0
         if not program:
             raise StartError(f'container "{self.name}" is not running')
         environment = processes.environment_of(self._shim)
-        return self._around.sandbox.enter(program, self._folder(), resolve(self.root, words), tty=tty), environment
+        return self._context.sandbox.enter(program, self._directory(), resolve(self.root, argv), tty=tty), environment
 
     async def _adopt(self) -> int | None:
-        """Go on with the container that an earlier localkube started; None if there is none."""
+        """Adopt a container from an earlier localkube and return its exit code; None if there is none."""
         if not self._record.id:
             self.adopted.set()
             return None
@@ -165,7 +164,7 @@ class Container:
         return await self._finish(self._record.started)
 
     async def _start_until_possible(self) -> int:
-        """Start it and wait for its end; what cannot be started yet is tried again, saying why in the status."""
+        """Start the container and wait for its exit. Retry a start that is not yet possible, and report why."""
         attempts = 0
         while not self._stopping.is_set():
             try:
@@ -181,67 +180,68 @@ class Container:
             except MountError as error:
                 reason, problem = "ContainerCreating", str(error)
             except StartError as error:
-                self._around.record_event("Failed", f"Error: {error}", warning=True)
+                self._context.record_event("Failed", f"Error: {error}", warning=True)
                 return self._terminated(128, "StartError", str(error), now())
             self._set({"waiting": {"reason": reason, "message": problem}})
             event = "FailedMount" if reason == "ContainerCreating" else "Failed"
-            self._around.record_event(event, problem, warning=True)
+            self._context.record_event(event, problem, warning=True)
             attempts += 1
             await self._sleep(min(BACK_OFF, 0.5 * 2**attempts))
         return 137
 
     async def _fetch(self) -> None:
-        """Have the packages that the container asks for in the cache; the pod may be asked to stop meanwhile."""
+        """Download the packages that the container needs. The pod may be stopped in the meantime."""
         image = self._image()
-        if major := image.postgresql_major(container_environment(self._around.volumes.sources, self.spec, {})):
-            await asyncio.to_thread(packages.ensure_postgresql, major, self._around.cache)
+        if major := image.postgresql_major(container_environment(self._context.volumes.sources, self.spec, {})):
+            await asyncio.to_thread(packages.ensure_postgresql, major, self._context.cache)
         if image.pgbouncer:
-            await asyncio.to_thread(ensure_pgbouncer, self._around.cache)
+            await asyncio.to_thread(ensure_pgbouncer, self._context.cache)
 
     def _start(self) -> subprocess.Popen[bytes]:
-        around = self._around
+        context = self._context
         if unknown := UNSUPPORTED & self.spec.keys():
             raise ConfigError(f"{', '.join(sorted(unknown))}: localkube does not do this; a real cluster does")
         image = self._image()
-        around.volumes.prepare()
-        around.volumes.make_root(self.root, image)
-        environment = inside.environment(around, self.spec, self.root, image)
+        context.volumes.prepare()
+        context.volumes.make_root(self.root, image)
+        environment = inside.environment(context, self.spec, self.root, image)
         if major := image.postgresql_major(environment):
-            link_postgresql(self.root, major, packages.ensure_postgresql(major, around.cache))
-            # An image of PostgreSQL holds the other majors, too: data can be upgraded, and come from older ones.
+            link_postgresql(self.root, major, packages.ensure_postgresql(major, context.cache))
+            # The real image contains all major versions, for upgrades.
             for other in set(packages.MAJORS) - {major}:
-                link_postgresql(self.root, other, packages.place_of(other, around.cache))
-            packages.fetch_later(packages.newer_than(major), around.cache)
+                link_postgresql(self.root, other, packages.place_of(other, context.cache))
+            packages.fetch_later(packages.newer_than(major), context.cache)
         if image.pgbouncer:
-            link_program(self.root / "usr/sbin/pgbouncer", ensure_pgbouncer(around.cache))
-        around.volumes.mount(self.spec, self.root)
-        around.record_event("Pulled", f'Container image "{self.spec["image"]}" already present on machine')
-        python = around.sandbox.python
-        words = command_line(self.spec, [word.replace("{python}", python) for word in image.command], environment)
-        command = resolve(self.root, words)
+            link_program(self.root / "usr/sbin/pgbouncer", ensure_pgbouncer(context.cache))
+        context.volumes.mount(self.spec, self.root)
+        context.record_event("Pulled", f'Container image "{self.spec["image"]}" already present on machine')
+        python = context.sandbox.python
+        argv = command_line(self.spec, [word.replace("{python}", python) for word in image.command], environment)
+        command = resolve(self.root, argv)
         if not shutil.which(command[0], path=environment["PATH"]):
             raise StartError(f'exec: "{command[0]}": executable file not found in $PATH')
         restarts = self._record.restarts + 1 if self._record.id else 0
         self._record = replace(self._record, id=uuid.uuid4().hex, restarts=restarts, started=now())
         environment[processes.MARK] = self._record.id
         self._save()
-        around.volumes.make_folder(self._folder())
+        context.volumes.make_directory(self._directory())
         self.log().parent.mkdir(exist_ok=True)
         self.log(restarts - 2).unlink(missing_ok=True)
-        around.volumes.write(self._last_message(), b"", 0o666)
-        around.record_event("Created", f"Created container {self.name}")
-        process = around.sandbox.start(Launch(self._prefix(), command, environment, self._folder(), self.log()))
-        around.record_event("Started", f"Started container {self.name}")
+        context.volumes.write(self._last_message(), b"", 0o666)
+        context.record_event("Created", f"Created container {self.name}")
+        process = context.sandbox.start(Launch(self._prefix(), command, environment, self._directory(), self.log()))
+        context.record_event("Started", f"Started container {self.name}")
         return process
 
     async def _attend(self, shim: int, process: subprocess.Popen[bytes] | None = None) -> int:
         """Probe a running container and wait for its end; returns its exit code."""
         self._shim = shim
-        while not self._around.sandbox.program(shim) and processes.is_running(shim):  # noqa: ASYNC110
+        while not self._context.sandbox.program(shim) and processes.is_running(shim):  # noqa: ASYNC110
             await asyncio.sleep(SPAWN_POLL)
         self.adopted.set()
         started = self._record.started
-        # An adopted one stays as ready as it was, if a probe decides; the former localkube may not have said it yet.
+        # An adopted container with a probe keeps its readiness. Without a probe it is ready, even if the previous
+        # localkube had not reported that yet.
         if process or "readinessProbe" not in self.spec:
             self.ready = "readinessProbe" not in self.spec
         self._set({"running": {"startedAt": started}})
@@ -285,9 +285,9 @@ class Container:
         if pause:
             message = f"back-off {pause:g}s restarting failed container={self.name}"
             self._set({"waiting": {"reason": "CrashLoopBackOff", "message": message}})
-            self._around.record_event("BackOff", "Back-off restarting failed container", warning=True)
+            self._context.record_event("BackOff", "Back-off restarting failed container", warning=True)
         await self._sleep(pause)
-        held = asyncio.ensure_future(self._around.may_restart())
+        held = asyncio.ensure_future(self._context.may_restart())
         stopped = asyncio.ensure_future(self._stopping.wait())
         try:
             await asyncio.wait({held, stopped}, return_when=asyncio.FIRST_COMPLETED)
@@ -302,7 +302,7 @@ class Container:
     async def _probe(self) -> None:
         async def ready(good: bool, problem: str) -> None:
             if problem:
-                self._around.record_event("Unhealthy", f"Readiness probe failed: {problem}", warning=True)
+                self._context.record_event("Unhealthy", f"Readiness probe failed: {problem}", warning=True)
             if self.ready != good:
                 self.ready = good
                 self._changed()
@@ -317,41 +317,41 @@ class Container:
                 if probe := self.spec.get(kind):
                     first = kind == "readinessProbe" and not self.ready
                     group.create_task(probes.watch(target, probe, verdict, impatient=first))
-            await asyncio.sleep(FORGIVEN_AFTER)
+            await asyncio.sleep(BACK_OFF_RESET)
             self._record.failures = 0
             self._save()
 
     async def _unhealthy(self, problem: str) -> None:
-        self._around.record_event("Unhealthy", f"Liveness probe failed: {problem}", warning=True)
-        self._around.record_event("Killing", f"Container {self.name} failed liveness probe, will be restarted")
-        await self._end(float(self._around.volumes.sources.pod["spec"].get("terminationGracePeriodSeconds", 30)))
+        self._context.record_event("Unhealthy", f"Liveness probe failed: {problem}", warning=True)
+        self._context.record_event("Killing", f"Container {self.name} failed liveness probe, will be restarted")
+        await self._end(float(self._context.volumes.sources.pod["spec"].get("terminationGracePeriodSeconds", 30)))
 
     def _target(self) -> probes.Target:
-        return probes.Target(self._around.address, self.spec, self.command_in)
+        return probes.Target(self._context.address, self.spec, self.command_in)
 
     def _image(self) -> Image:
-        image = self._around.images.find(self.spec.get("image") or "")
+        image = self._context.images.find(self.spec.get("image") or "")
         if image is None:
-            raise PackageError(self._around.images.refusal(self.spec.get("image") or ""))
+            raise PackageError(self._context.images.refusal(self.spec.get("image") or ""))
         return image
 
-    def _folder(self) -> Path:
+    def _directory(self) -> Path:
         return self.root / str(self.spec.get("workingDir") or "").strip("/")
 
     def _last_message(self) -> Path:
-        """The file in which the program may leave the reason of its end."""
+        """Return the path of the termination message."""
         return self.root / str(self.spec.get("terminationMessagePath") or "/dev/termination-log").strip("/")
 
     def _prefix(self) -> Path:
-        return self._around.folder / ".state" / self._record.id
+        return self._context.directory / ".state" / self._record.id
 
     def _places(self) -> list[Path]:
-        """Folders whose unmarked processes are this container's; in a pod of several that cannot be told."""
-        if len(self._around.volumes.sources.pod["spec"]["containers"]) > 1:
+        """Directories whose unmarked processes are this container's; in a pod of several that cannot be told."""
+        if len(self._context.volumes.sources.pod["spec"]["containers"]) > 1:
             return []
         with contextlib.suppress(MountError):
-            return [self._around.folder, *self._around.volumes.claims()]
-        return [self._around.folder]
+            return [self._context.directory, *self._context.volumes.claims()]
+        return [self._context.directory]
 
     def _save(self) -> None:
         self._file.parent.mkdir(parents=True, exist_ok=True)

@@ -18,7 +18,7 @@ SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")
 
 
 class ConfigError(Exception):
-    """A container cannot be made as it is written: CreateContainerConfigError. Never carries a value of a Secret."""
+    """A CreateContainerConfigError. The message never contains a Secret's value."""
 
 
 def expand(text: str, variables: Mapping[str, str]) -> str:
@@ -27,7 +27,7 @@ def expand(text: str, variables: Mapping[str, str]) -> str:
 
 @dataclass
 class Sources:
-    """Where references lead: the pod as last seen, and the API for Secrets and ConfigMaps of its namespace."""
+    """Resolves references to the pod's fields and to Secrets and ConfigMaps in its namespace."""
 
     api: Api
     pod: Object
@@ -53,7 +53,7 @@ class Sources:
         return found or {}
 
     def service_address(self, host: str) -> str:
-        """Of ``NAME`` in the pod's namespace, or of ``NAME.NAMESPACE`` with or without the rest of its DNS name.
+        """Return the cluster IP for ``NAME``, ``NAME.NAMESPACE`` or a Service's full DNS name.
 
         :raises ConfigError: there is no such service, or it has no address.
         """
@@ -122,5 +122,5 @@ def _value_from(sources: Sources, value_from: Object) -> str | None:
 
 def command_line(container: Object, entrypoint: Sequence[str], variables: Mapping[str, str]) -> list[str]:
     """``command`` replaces the image's entrypoint, ``args`` follow either."""
-    words = [*(container.get("command") or entrypoint), *(container.get("args") or [])]
-    return [expand(str(word), variables) for word in words]
+    argv = [*(container.get("command") or entrypoint), *(container.get("args") or [])]
+    return [expand(str(word), variables) for word in argv]

@@ -8,12 +8,12 @@ The file given at start (``localkube serve --config programs.yaml``) says, per i
         programs:                            # further names on the container's PATH
           patronictl: ["{python}", -c, "from patroni.ctl import ctl; ctl()"]
         packages:
-        - kind: postgresql                   # appears as /usr/lib/postgresql/MAJOR; its bin folder is on the PATH
+        - kind: postgresql                   # appears as /usr/lib/postgresql/MAJOR; its bin directory is on the PATH
           major_from: {env: [PGVERSION], default: 18}  # the first variable of the container that is set
         - kind: pgbouncer                    # appears as /usr/sbin/pgbouncer
         services: [PGHOST]                   # variables that name a service and get its address: there is no DNS
         hosts: [STANDBY_HOST]                # the same for variables that may also name a host of the world outside
-        folders: {BACKUPS: backups}          # variables that get a folder of localkube's home; it outlives the pods
+        folders: {BACKUPS: backups}          # variables that get a path in localkube's home, which outlives the pods
 
 ``{python}`` is an interpreter that a pod's user can run and that finds the packages of this environment. Nothing is
 ever downloaded by image name.
@@ -42,9 +42,9 @@ class Image:
     services: tuple[str, ...] = ()
     """Variables whose value, the name of a service, is replaced by its address."""
     hosts: tuple[str, ...] = ()
-    """The same where there is such a service; another value stays."""
+    """Like ``services``, but a value that names no Service is kept."""
     folders: Mapping[str, str] = field(default_factory=dict)
-    """Variables that get a folder of localkube's home."""
+    """Variables that get a directory of localkube's home."""
 
     def postgresql_major(self, environment: Mapping[str, str]) -> int:
         """The major that a container asks for, 0 for none. A value like ``16.4`` counts as 16."""
@@ -96,13 +96,13 @@ def _image(name: str, entry: Any) -> Image:
     return Image(
         name=name,
         command=tuple(str(word) for word in entry["command"]),
-        programs={str(key): tuple(str(word) for word in words) for key, words in programs.items()},
+        programs={str(key): tuple(str(word) for word in argv) for key, argv in programs.items()},
         major_variables=variables,
         default_major=default,
         pgbouncer="pgbouncer" in packages,
         services=tuple(str(variable) for variable in entry.get("services") or []),
         hosts=tuple(str(variable) for variable in entry.get("hosts") or []),
-        folders={str(variable): str(folder) for variable, folder in (entry.get("folders") or {}).items()},
+        folders={str(variable): str(directory) for variable, directory in (entry.get("folders") or {}).items()},
     )
 
 

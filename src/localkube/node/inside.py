@@ -1,4 +1,4 @@
-"""What a container finds inside: its environment, its kubeconfig, its programs."""
+"""The environment, kubeconfig and program paths inside a container."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin"
 
 
 @dataclass(frozen=True)
-class Surroundings:
-    """What a container has of its pod and node."""
+class PodContext:
+    """The parts of the pod and node that a container needs."""
 
-    folder: Path
+    directory: Path
     cache: Path
     images: Images
     sandbox: Sandbox
@@ -36,19 +36,19 @@ class Surroundings:
     """Returns when a restart is not held back by a fault hook."""
 
 
-def environment(around: Surroundings, container: Object, root: Path, image: Image) -> dict[str, str]:
-    """What the image and the node set, then the container's own. Writes the kubeconfig that it points to.
+def environment(context: PodContext, container: Object, root: Path, image: Image) -> dict[str, str]:
+    """Build the container's environment, and write the kubeconfig that it refers to.
 
     :raises ConfigError: for a missing Secret, ConfigMap or key that is not optional, or a missing service.
     """
-    pod = around.volumes.sources.pod
+    pod = context.volumes.sources.pod
     preset = {
         "HOSTNAME": pod["spec"].get("hostname") or pod["metadata"]["name"],
         "HOME": str(root / "home/postgres"),
         "LANG": "C.UTF-8",
         "TMPDIR": str(root / "tmp"),
         "PGHERD_POD_ROOT": str(root),
-        "PGHERD_LISTEN_ADDRESS": around.address,
+        "PGHERD_LISTEN_ADDRESS": context.address,
         "KUBECONFIG": str(root / "etc/kubeconfig"),
         "PATRONI_KUBERNETES_CONTEXT": "default",
         "PATH": SYSTEM_PATH,
@@ -56,20 +56,20 @@ def environment(around: Surroundings, container: Object, root: Path, image: Imag
     if limit := memory_limit(container):
         # Nothing enforces it here; a server that knows it stays within it.
         preset["PGHERD_MEMORY_LIMIT"] = str(limit)
-    if around.sandbox.pythonpath:
-        preset["PYTHONPATH"] = around.sandbox.pythonpath
-    around.volumes.write(root / "etc/kubeconfig", _kubeconfig(around).encode(), 0o600)
-    variables = container_environment(around.volumes.sources, container, preset)
-    for name, folder in image.folders.items():
-        around.volumes.make_folder(around.volumes.home / folder)
-        variables[name] = str(around.volumes.home / folder)
+    if context.sandbox.pythonpath:
+        preset["PYTHONPATH"] = context.sandbox.pythonpath
+    context.volumes.write(root / "etc/kubeconfig", _kubeconfig(context).encode(), 0o600)
+    variables = container_environment(context.volumes.sources, container, preset)
+    for name, directory in image.folders.items():
+        context.volumes.make_directory(context.volumes.home / directory)
+        variables[name] = str(context.volumes.home / directory)
     for name in image.services:
         if name in variables:
-            variables[name] = around.volumes.sources.service_address(variables[name])
+            variables[name] = context.volumes.sources.service_address(variables[name])
     for name in image.hosts:
         if variables.get(name):
             with contextlib.suppress(ConfigError):
-                variables[name] = around.volumes.sources.service_address(variables[name])
+                variables[name] = context.volumes.sources.service_address(variables[name])
     major = image.postgresql_major(variables)
     postgresql = f"{root}/usr/lib/postgresql/{major}/bin:" if major else ""
     variables["PATH"] = f"{root}/usr/bin:{postgresql}{variables['PATH']}"
@@ -87,18 +87,18 @@ def memory_limit(container: Object) -> int | None:
         raise ConfigError(f"resources.limits.memory {error}") from None
 
 
-def _kubeconfig(around: Surroundings) -> str:
-    namespace = around.volumes.sources.pod["metadata"]["namespace"]
+def _kubeconfig(context: PodContext) -> str:
+    namespace = context.volumes.sources.pod["metadata"]["namespace"]
     named = [
-        ("clusters", "cluster", {"server": around.api_url}),
-        ("users", "user", {"token": around.volumes.token}),
+        ("clusters", "cluster", {"server": context.api_url}),
+        ("users", "user", {"token": context.volumes.token}),
         ("contexts", "context", {"cluster": "default", "user": "default", "namespace": namespace}),
     ]
     lists = {plural: [{"name": "default", kind: body}] for plural, kind, body in named}
     return json.dumps({"apiVersion": "v1", "kind": "Config", "current-context": "default", **lists})
 
 
-def resolve(root: Path, words: Sequence[str]) -> list[str]:
-    """An absolute program that the container's root has is taken there, any other from this machine."""
-    there = root / words[0].lstrip("/")
-    return [str(there), *words[1:]] if words[0].startswith("/") and os.access(there, os.X_OK) else list(words)
+def resolve(root: Path, argv: Sequence[str]) -> list[str]:
+    """Resolve an absolute program path in the container's root if it exists there, else on the host."""
+    there = root / argv[0].lstrip("/")
+    return [str(there), *argv[1:]] if argv[0].startswith("/") and os.access(there, os.X_OK) else list(argv)

@@ -1,6 +1,6 @@
-"""What all who fetch programs have in common: commands, an error that names the cure, a folder that appears whole.
+"""Shared helpers for installing programs.
 
-A folder is filled beside its place and renamed, under a lock, so that any number of processes may ask for it at once.
+A directory is filled under a temporary name and renamed while holding a lock, so concurrent installs are safe.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ Progress = Callable[[str, float], None]
 
 
 class PackageError(Exception):
-    """Programs cannot be had or cannot run here; the message names the cure."""
+    """A program cannot be downloaded or run here. The message includes the fix."""
 
 
 def silent(_what: str, _done: float) -> None:
-    """Progress that nobody watches."""
+    """Discard progress reports."""
 
 
 def install_once(place: Path, fill: Callable[[Path], None]) -> Path:
-    """``place``, filled first if it is not there: ``fill`` gets an empty folder that is renamed to it. Blocks."""
+    """Create ``place`` atomically if it is missing. ``fill`` populates an empty directory. Blocks."""
     if not place.is_dir():
         place.parent.mkdir(parents=True, exist_ok=True)
         with (place.parent / f".{place.name}.lock").open("w") as lock:
@@ -41,9 +41,9 @@ def install_once(place: Path, fill: Callable[[Path], None]) -> Path:
 
 
 def run(*command: str) -> str:
-    """What it prints.
+    """Run a command and return its output.
 
-    :raises PackageError: it fails; with the last line that it said.
+    :raises PackageError: it failed; the message has the last line of stderr.
     """
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:

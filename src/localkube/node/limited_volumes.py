@@ -1,7 +1,7 @@
-"""Volumes that are as large as their claim says, and no larger: for tests of what happens when one is full.
+"""Volumes limited to their claim's size, for testing full disks.
 
-Each is a file system in memory, mounted on the claim's folder, so it takes root. It grows at once with its claim, as a
-cloud's volume does, and its data are gone when the machine is restarted.
+Each is a tmpfs mounted on the claim's directory, which requires root. It grows immediately with its claim. Its data is
+lost on reboot.
 """
 
 from __future__ import annotations
@@ -11,23 +11,23 @@ import subprocess
 from pathlib import Path
 
 
-def provide(folder: Path, size: int) -> None:
-    """Mount a volume of so many bytes, or give that size to the one that is there."""
-    folder.mkdir(parents=True, exist_ok=True)
-    if not os.path.ismount(folder):
-        _run("mount", "-t", "tmpfs", "-o", f"size={size},mode=0777", "pgherd-volume", str(folder))
-    elif _size(folder) != size:
-        _run("mount", "-o", f"remount,size={size}", str(folder))
+def provide(directory: Path, size: int) -> None:
+    """Mount a volume of ``size`` bytes, or resize the existing one."""
+    directory.mkdir(parents=True, exist_ok=True)
+    if not os.path.ismount(directory):
+        _run("mount", "-t", "tmpfs", "-o", f"size={size},mode=0777", "pgherd-volume", str(directory))
+    elif _size(directory) != size:
+        _run("mount", "-o", f"remount,size={size}", str(directory))
 
 
-def remove(folder: Path) -> None:
-    """Its data go with it."""
-    if os.path.ismount(folder):
-        _run("umount", "--lazy", str(folder))
+def remove(directory: Path) -> None:
+    """Unmount the volume, which discards its data."""
+    if os.path.ismount(directory):
+        _run("umount", "--lazy", str(directory))
 
 
-def _size(folder: Path) -> int:
-    volume = os.statvfs(folder)
+def _size(directory: Path) -> int:
+    volume = os.statvfs(directory)
     return volume.f_blocks * volume.f_frsize
 
 

@@ -1,4 +1,4 @@
-"""A container's output: a file that it writes itself, so that it goes on while localkube is away."""
+"""Container logs. A container writes directly to its file, so logging continues while localkube is down."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ async def read(log: Path, options: LogOptions, ended: Callable[[], bool]) -> Asy
     position = 0
     if options.tail is not None:
         position = _tail(log, options.tail)
-    # Open all the while: the folder of a deleted pod goes before its last lines have been read.
+    # Keep the file open: a deleted pod's directory is removed before its last lines are read.
     with log.open("rb") as source:
         while True:
             over = ended()

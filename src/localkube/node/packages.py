@@ -37,7 +37,7 @@ def place_of(major: int, cache: Path) -> Path:
 
 
 def fetch_later(majors: Iterable[int], cache: Path) -> None:
-    """Download what the cache lacks while everything goes on. What fails is missing, and is tried at the next call."""
+    """Download missing versions in the background. Failures are retried on the next call."""
 
     def fetch() -> None:
         with contextlib.suppress(PackageError, OSError):
@@ -49,7 +49,7 @@ def fetch_later(majors: Iterable[int], cache: Path) -> None:
 
 
 def ensure_postgresql(major: int, cache: Path, progress: Progress = silent) -> Path:
-    """The folder with ``bin``, ``lib`` and ``share`` of this major, downloaded first if the cache lacks it. Blocks."""
+    """The directory with ``bin``, ``lib`` and ``share`` of this major, downloaded if needed. Blocks."""
     if major not in MAJORS:
         raise PackageError(f"PostgreSQL {major}: this machine can run {', '.join(map(str, MAJORS))}")
     place = place_of(major, cache)
@@ -63,7 +63,7 @@ def ensure_postgresql(major: int, cache: Path, progress: Progress = silent) -> P
 
 
 def patchelf(cache: Path) -> str:
-    """The program that tells others where to find their libraries."""
+    """Return the path of patchelf, downloading it if needed."""
     if program := conda.locked(LOCK, "patchelf"):
         return str(conda.install(program, cache / f"patchelf-{program.edition}") / "bin/patchelf")
     beside = Path(sys.executable).parent / "patchelf"

@@ -1,9 +1,8 @@
-"""PgBouncer, 1.21 or newer: before, it loses the prepared statements of drivers in transaction mode.
+"""PgBouncer 1.21 or later. Older versions lose prepared statements in transaction mode.
 
-The machine's own is taken where it is new enough. Else apt fetches one, checked by the archive's signatures, from the
-releases that this machine uses, or from a newer one where that is an older Debian. Nothing is installed: the program is
-unpacked into the cache with all libraries that it needs, the C library among them, and finds only those. It is there
-whole or not at all.
+An installed PgBouncer is used if it is recent enough. Otherwise apt downloads a signed package from the machine's
+release, or from a newer one on an old Debian. Nothing is installed system-wide: the program is unpacked atomically into
+the cache with all its libraries, including the C library, and uses only those.
 """
 
 from __future__ import annotations
@@ -21,13 +20,13 @@ OLDEST = (1, 21)
 DEBIAN = "trixie"
 """The first release of Debian that has one; its number is 13."""
 
-CURE = "install PgBouncer 1.21 or newer on this machine"
+FIX = "install PgBouncer 1.21 or newer on this machine"
 
 
 def ensure_pgbouncer(cache: Path) -> Path:
     """The program, fetched first if neither machine nor cache has it; that takes some seconds. Blocks.
 
-    :raises PackageError: it cannot be had here.
+    :raises PackageError: it is not available.
     """
     installed = shutil.which("pgbouncer", path="/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin")
     if installed and version(Path(installed)) >= OLDEST:
@@ -37,7 +36,7 @@ def ensure_pgbouncer(cache: Path) -> Path:
 
 
 def version(*program: str | Path) -> tuple[int, ...]:
-    """Of a program, or of words that start it; empty for one that does not run."""
+    """Return the version that the command reports, or () if it does not run."""
     answer = subprocess.run([*program, "--version"], capture_output=True, text=True, check=False).stdout
     hit = re.search(r"PgBouncer (\d+)\.(\d+)", answer)
     return (int(hit[1]), int(hit[2])) if hit else ()
@@ -46,36 +45,36 @@ def version(*program: str | Path) -> tuple[int, ...]:
 def _fill(tree: Path, place: Path, cache: Path) -> None:
     """``tree`` will be at ``place``."""
     if missing := [tool for tool in ("apt-get", "dpkg") if not shutil.which(tool)]:
-        raise PackageError(f"PgBouncer: there is no {' and no '.join(missing)} here to fetch it with: {CURE}")
-    folder = tree.parent
-    for package in _fetch(folder):
-        run("dpkg", "-x", str(package), str(folder / "root"))
-    _collect(folder / "root", tree)
+        raise PackageError(f"PgBouncer: there is no {' and no '.join(missing)} here to fetch it with: {FIX}")
+    directory = tree.parent
+    for package in _fetch(directory):
+        run("dpkg", "-x", str(package), str(directory / "root"))
+    _collect(directory / "root", tree)
     (loader,) = (tree / "lib").glob("ld-linux*")
     program = tree / "bin/pgbouncer"
     if version(loader, "--library-path", tree / "lib", program) < OLDEST:
-        raise PackageError(f"PgBouncer: the releases that apt knows here have none that will do: {CURE}")
+        raise PackageError(f"PgBouncer: apt offers no recent enough version: {FIX}")
     tool = patchelf(cache)
     run(tool, "--set-interpreter", str(place / "lib" / loader.name), str(program))
     run(tool, "--force-rpath", "--set-rpath", "$ORIGIN/../lib", str(program))
 
 
-def _fetch(folder: Path) -> list[Path]:
+def _fetch(directory: Path) -> list[Path]:
     """The package and the libraries that it depends on, as if nothing were installed, with lists of apt's own."""
-    state, archives = folder / "state", folder / "cache/archives"
+    state, archives = directory / "state", directory / "cache/archives"
     for path in (state / "lists/partial", archives / "partial"):
         path.mkdir(parents=True)
     settings = {
         "Dir::State": state,
         "Dir::State::status": "/dev/null",
-        "Dir::Cache": folder / "cache",
+        "Dir::Cache": directory / "cache",
         "Debug::NoLocking": "true",
         "APT::Sandbox::User": "root",
         "Acquire::Languages": "none",
         "Acquire::Retries": "1",
         "Acquire::http::Timeout": "10",
         "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled": "false",
-        **_sources(folder),
+        **_sources(directory),
     }
     options = [word for name, value in settings.items() for word in ("-o", f"{name}={value}")]
     run("apt-get", *options, "--quiet", "update")
@@ -83,8 +82,8 @@ def _fetch(folder: Path) -> list[Path]:
     return [package for kind in ("pgbouncer", "lib") for package in archives.glob(f"{kind}*.deb")]
 
 
-def _sources(folder: Path) -> dict[str, str | Path]:
-    """Of a Debian only its own archive, in a newer release if need be; of others all that they have."""
+def _sources(directory: Path) -> dict[str, str | Path]:
+    """Return apt's source settings: on Debian only the main archive, of a newer release if needed."""
     system = platform.freedesktop_os_release()
     if system.get("ID") != "debian" or "VERSION_ID" not in system:
         return {}
@@ -94,9 +93,9 @@ def _sources(folder: Path) -> dict[str, str | Path]:
     if not mirrors and not too_old:
         return {}
     if not mirrors:
-        raise PackageError(f"PgBouncer: apt knows no mirror of Debian {release} here: {CURE}")
-    file, wanted = folder / "sources.list", DEBIAN if too_old else release
-    file.write_text(f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirrors[0]} {wanted} main\n")
+        raise PackageError(f"PgBouncer: apt knows no mirror of Debian {release} here: {FIX}")
+    file, desired = directory / "sources.list", DEBIAN if too_old else release
+    file.write_text(f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirrors[0]} {desired} main\n")
     return {"Dir::Etc::sourcelist": file, "Dir::Etc::sourceparts": "/dev/null"}
 
 

@@ -1,8 +1,8 @@
-"""One pod on this machine: its containers in order, its status, its end.
+"""The lifecycle and status of one pod.
 
-The status is written at every change, at once: that all processes of a container have ended is news for the operator.
-The object goes away only after the last process has, and a pod of the same name starts only then, so that two of them
-never share a claim.
+The status is written immediately on every change, because the operator acts on terminated containers. The object is
+deleted only after the last process has exited. A new pod with the same name waits for that, so two pods never share a
+claim.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from localkube.node.addresses import Addresses
 from localkube.node.container import Container
 from localkube.node.environment import Sources
 from localkube.node.images import Images
-from localkube.node.inside import Surroundings
+from localkube.node.inside import PodContext
 from localkube.node.sandbox import Sandbox
 from localkube.node.volumes import MountError, Volumes
 
 
 class Access(Protocol):
-    """What the node has of the API server beside its objects."""
+    """The API server's URL, tokens and fault rules, as the node needs them."""
 
     @property
     def url(self) -> str: ...
@@ -35,13 +35,13 @@ class Access(Protocol):
     def service_account_token(self, namespace: str, name: str, pod: str) -> str: ...
 
     def restart_held(self, namespace: str, pod: str) -> bool:
-        """Whether a fault keeps an ended container of this pod from being started again."""
+        """True if an injected fault blocks container restarts in this pod."""
         ...
 
 
 @dataclass(frozen=True)
 class Machine:
-    """What the node gives to each pod. ``may_restart(namespace, name)`` returns when no fault hook holds it."""
+    """Node resources shared by all pods. ``may_restart(namespace, name)`` waits while a fault blocks restarts."""
 
     name: str
     home: Path
@@ -54,8 +54,8 @@ class Machine:
     recorder: Recorder
     may_restart: Callable[[str, str], Awaitable[None]]
 
-    def pod_folder(self, uid: str) -> Path:
-        """Short, for PostgreSQL's socket below it: a socket's path has at most 107 bytes."""
+    def pod_directory(self, uid: str) -> Path:
+        """Return the pod's directory. It is short because PostgreSQL's socket path is limited to 107 bytes."""
         return self.home / "pods" / uid[:8]
 
 
@@ -65,18 +65,18 @@ class Pod:
         meta, spec = obj["metadata"], obj["spec"]
         self.namespace, self.name, self.uid = meta["namespace"], meta["name"], meta["uid"]
         self.address = machine.addresses.take(self.uid)
-        self._folder = machine.pod_folder(self.uid)
+        self._directory = machine.pod_directory(self.uid)
         self._sources = Sources(machine.api, obj)
-        self._volumes = Volumes(machine.home, self._folder, self._sources, machine.sandbox, self._token(spec))
+        self._volumes = Volumes(machine.home, self._directory, self._sources, machine.sandbox, self._token(spec))
         self._leaving = asyncio.Event()
         self._vanished = asyncio.Event()
-        around = self._surroundings()
+        context = self._pod_context()
         status = obj.get("status") or {}
         told = [*(status.get("initContainerStatuses") or []), *(status.get("containerStatuses") or [])]
         before = {container["name"]: container for container in told}
 
         def contained(kind: str) -> list[Container]:
-            return [Container(around, c, before.get(c["name"], {}), self._write_status) for c in spec.get(kind) or []]
+            return [Container(context, c, before.get(c["name"], {}), self._write_status) for c in spec.get(kind) or []]
 
         self._initial, self._containers = contained("initContainers"), contained("containers")
         self._policy = spec.get("restartPolicy") or "Always"
@@ -93,14 +93,14 @@ class Pod:
         return [c for c in [*self._initial, *self._containers] if c.running]
 
     def update(self, obj: Object) -> None:
-        """The pod as it is now."""
+        """Record the latest version of the pod object."""
         obj.setdefault("status", {}).update(podIP=self.address, hostIP="127.0.0.1")
         self._sources.pod = obj
         if obj["metadata"].get("deletionTimestamp"):
             self._leaving.set()
 
     def vanish(self) -> None:
-        """The object is gone: whatever still runs must go at once."""
+        """Kill all containers immediately, because the object no longer exists."""
         self._vanished.set()
         self._leaving.set()
 
@@ -125,13 +125,13 @@ class Pod:
             if life:
                 life.cancel()
         self._write_status()
-        await asyncio.to_thread(shutil.rmtree, self._folder, ignore_errors=True)
+        await asyncio.to_thread(shutil.rmtree, self._directory, ignore_errors=True)
         with contextlib.suppress(Status):
             self._machine.api.delete("pods", self.namespace, self.name, uid=self.uid, grace=0)
         self._machine.addresses.release_owner(self.uid)
 
     async def stop(self, grace: float) -> None:
-        """End all containers, for good as far as this process is concerned; the object stays."""
+        """Stop all containers without restarting them. The object stays."""
         for container in self.running_containers:
             self._event("Killing", f"Stopping container {container.name}")
         containers = [*self._initial, *self._containers]
@@ -146,7 +146,7 @@ class Pod:
         await asyncio.gather(*(container.kill() for container in containers))
 
     async def _live(self) -> None:
-        self._folder.mkdir(parents=True, exist_ok=True)
+        self._directory.mkdir(parents=True, exist_ok=True)
         self._write_status()
         for container in self._initial:
             if await container.run(lambda code: bool(code) and self._policy != "Never"):
@@ -206,10 +206,10 @@ class Pod:
             conditions.append({"type": kind, "status": text, "lastTransitionTime": since, **reason})
         return [*conditions, *before.values()]
 
-    def _surroundings(self) -> Surroundings:
+    def _pod_context(self) -> PodContext:
         machine = self._machine
-        return Surroundings(
-            folder=self._folder,
+        return PodContext(
+            directory=self._directory,
             cache=machine.cache,
             images=machine.images,
             sandbox=machine.sandbox,

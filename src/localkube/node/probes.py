@@ -15,12 +15,12 @@ FIRST_PAUSE = 0.1
 """Seconds."""
 
 Run = Callable[[Sequence[str]], tuple[Sequence[str], dict[str, str]]]
-"""From a command in the container to the words and environment that run it."""
+"""Maps a command in the container to the argv and environment that run it."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """What a probe or hook is aimed at."""
+    """The container that a probe checks."""
 
     address: str
     container: Object
@@ -33,7 +33,7 @@ class Target:
 
 
 async def attempt(target: Target, action: Object, seconds: float) -> str:
-    """Try once; the answer is empty if it went well, else what was wrong."""
+    """Probe once. Return '' on success, else the reason for the failure."""
     try:
         if get := action.get("httpGet"):
             return await _http(target, get, seconds)
@@ -70,9 +70,9 @@ async def _http(target: Target, get: Object, seconds: float) -> str:
 async def watch(
     target: Target, probe: Object, verdict: Callable[[bool, str], Awaitable[None]], *, impatient: bool = False
 ) -> None:
-    """Probe for ever; ``verdict`` hears of each threshold reached, and of each failure in between with a reason.
+    """Probe until cancelled. ``verdict`` receives each result once its threshold is reached.
 
-    ``impatient``: until it goes well once, the period is shorter, as Kubernetes allows for readiness.
+    ``impatient`` shortens the period until the first success, as Kubernetes allows for readiness probes.
     """
     period = probe.get("periodSeconds") or 10
     pause = FIRST_PAUSE if impatient else period

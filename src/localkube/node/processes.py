@@ -1,8 +1,8 @@
-"""What runs on this machine, as /proc tells it: who belongs to a container, who ended.
+"""Finding and stopping a container's processes through /proc.
 
-A process belongs to a container when its environment carries the container's id, which only the node hands out, or when
-it descends from such a process, or, having written over its environment (PostgreSQL's workers do, for their titles),
-works in one of the pod's folders. A person's shell in such a folder is left alone. A zombie is gone: it runs nothing.
+A process belongs to a container if it or an ancestor has the container's ID in its environment. So does one that has
+overwritten its environment, as PostgreSQL's workers do, and whose working directory is in the pod. A user's shell in
+such a directory is not affected. Zombies count as exited.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pathlib import Path
 
 MARK = "PGHERD_CONTAINER_ID"
 START_SECONDS = 15.0
-"""So old is a program that does with a signal what it will ever do."""
+"""Seconds after which a program is assumed to have installed its signal handlers."""
 
 
 def is_running(pid: int) -> bool:
@@ -36,7 +36,7 @@ def state_and_parent(pid: int) -> tuple[str, int]:
 
 
 def environment_of(pid: int) -> dict[str, str]:
-    """What it was started with; empty when it is gone, is another user's, or wrote over it."""
+    """Return the initial environment; empty if the process has exited, is another user's, or overwrote it."""
     try:
         entries = Path(f"/proc/{pid}/environ").read_bytes().decode(errors="surrogateescape").split("\0")
     except OSError:
@@ -50,7 +50,7 @@ def mark_of(pid: int) -> str:
 
 
 def first_child(pid: int, depth: int) -> int:
-    """Down the line of first-born children; 0 when it ends early."""
+    """Follow first children ``depth`` levels down. Return 0 if the chain is shorter."""
     for _ in range(depth):
         try:
             born = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -62,9 +62,9 @@ def first_child(pid: int, depth: int) -> int:
     return pid
 
 
-def members(container_id: str, folders: Iterable[Path] = ()) -> set[int]:
-    """Every running process of a container; with the pod's folders also those that only their place gives away."""
-    places = tuple(os.path.realpath(folder) for folder in folders)
+def members(container_id: str, directories: Iterable[Path] = ()) -> set[int]:
+    """Return a container's running processes, including those identified only by their working directory."""
+    places = tuple(os.path.realpath(directory) for directory in directories)
     parents: dict[int, int] = {}
     found: set[int] = set()
     for entry in os.listdir("/proc"):
@@ -85,10 +85,10 @@ def members(container_id: str, folders: Iterable[Path] = ()) -> set[int]:
 
 def _works_in(pid: int, places: tuple[str, ...]) -> bool:
     try:
-        folder = os.readlink(f"/proc/{pid}/cwd")
+        directory = os.readlink(f"/proc/{pid}/cwd")
     except OSError:
         return False
-    return any(folder == place or folder.startswith(place + "/") for place in places)
+    return any(directory == place or directory.startswith(place + "/") for place in places)
 
 
 def send(pid: int, number: signal.Signals) -> None:
@@ -97,17 +97,17 @@ def send(pid: int, number: signal.Signals) -> None:
 
 
 async def ready_to_end(pid: int) -> None:
-    """Wait until SIGTERM reaches this process 1 of a PID namespace, if it began a moment ago.
+    """Wait until a recently started PID 1 of a namespace can receive SIGTERM.
 
-    Before it has said what it does with the signal, which a program does late on a busy machine, the kernel throws it
-    away, and the pod would live for its whole grace period. Images have an init for that.
+    The kernel discards the signal until a handler is installed, which takes a while on a busy machine. The pod would
+    then use its entire grace period. Real images have an init process for this.
     """
     while _age(pid) < START_SECONDS and not _listens(pid):  # noqa: ASYNC110 - no event tells
         await asyncio.sleep(0.05)
 
 
 def _age(pid: int) -> float:
-    """Seconds; without end for one that is gone."""
+    """Return the age in seconds, or infinity if the process has exited."""
     try:
         began = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19])
         return float(Path("/proc/uptime").read_text().split()[0]) - began / os.sysconf("SC_CLK_TCK")
@@ -116,7 +116,7 @@ def _age(pid: int) -> float:
 
 
 def _listens(pid: int) -> bool:
-    """Whether it catches SIGTERM, holds it, or waits for signals, when the kernel does not show what it holds."""
+    """True if the process catches or blocks SIGTERM, or is in sigtimedwait, which hides its mask."""
     try:
         status, waits = (Path(f"/proc/{pid}/{name}").read_text() for name in ("status", "wchan"))
     except OSError:
@@ -141,9 +141,9 @@ async def ended(pid: int) -> None:
         os.close(handle)
 
 
-async def kill_all(container_id: str, folders: Iterable[Path] = ()) -> None:
+async def kill_all(container_id: str, directories: Iterable[Path] = ()) -> None:
     """SIGKILL until nothing of the container runs: a process may fork while the list is read."""
-    places = tuple(folders)
+    places = tuple(directories)
     while pids := members(container_id, places):
         # As a rule parents first: a shell would write to the log of its child's death.
         for pid in sorted(pids):
@@ -151,14 +151,14 @@ async def kill_all(container_id: str, folders: Iterable[Path] = ()) -> None:
         await asyncio.sleep(0.01)
 
 
-async def end_pod(folder: Path) -> None:
-    """Kill what runs of a pod, by the records in its folder."""
-    for record in folder.glob(".state/*.json"):
+async def end_pod(directory: Path) -> None:
+    """Kill what runs of a pod, by the records in its directory."""
+    for record in directory.glob(".state/*.json"):
         if container_id := json.loads(record.read_text())["id"]:
-            await kill_all(container_id, [folder])
+            await kill_all(container_id, [directory])
 
 
 async def end_pods(home: Path) -> None:
     """Kill what is left of any pod below ``home``: for when no localkube runs to drain them."""
-    for folder in (home / "pods").glob("*"):
-        await end_pod(folder)
+    for directory in (home / "pods").glob("*"):
+        await end_pod(directory)

@@ -1,9 +1,9 @@
 """Service addresses: a TCP proxy that follows the Endpoints.
 
-Each port of a service with a cluster IP is a listener on that address exactly as long as there is somewhere to lead to;
-otherwise a client is refused at once by the kernel. When a target leaves the Endpoints its sessions are cut: after a
-switchover nobody stays connected to the old primary. Sessions to one that is there and not ready go on, as with
-kube-proxy: a probe that a busy machine answers late ends nothing. A load balancer's address is the cluster IP.
+Each Service port listens on the cluster IP only while it has a ready target; otherwise the kernel refuses connections.
+Connections to a target are closed when it leaves the Endpoints, so no client stays on the old primary after a
+switchover. As with kube-proxy, connections to an unready target stay open, so a late probe breaks nothing. A load
+balancer's address is the cluster IP.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ Target = tuple[str, int]
 
 
 class _Half(asyncio.Protocol):
-    """One direction's end: what it reads goes to ``other``, at the speed of the slower of the two."""
+    """One side of a connection. Its data is forwarded to ``other`` with backpressure."""
 
     def __init__(self) -> None:
         self.transport: asyncio.Transport | None = None
@@ -110,11 +110,11 @@ class Listener:
     targets: tuple[Target, ...] = ()
     sessions: set[_Client] = field(default_factory=set)
     _server: asyncio.Server | None = None
-    _turn: itertools.count[int] = field(default_factory=itertools.count)
+    _counter: itertools.count[int] = field(default_factory=itertools.count)
 
     def candidates(self) -> tuple[Target, ...]:
-        """All targets, beginning with the one whose turn it is."""
-        start = next(self._turn) % len(self.targets) if self.targets else 0
+        """Return all targets in round-robin order."""
+        start = next(self._counter) % len(self.targets) if self.targets else 0
         return self.targets[start:] + self.targets[:start]
 
     async def follow(self, targets: tuple[Target, ...], unready: tuple[Target, ...] = ()) -> None:
@@ -132,7 +132,7 @@ class Listener:
             self._refuse()
 
     def _refuse(self) -> None:
-        """Let nobody in."""
+        """Stop accepting connections."""
         if self._server:
             self._server.close()
             self._server = None
@@ -162,7 +162,7 @@ class ServiceProxy:
             self.close()
 
     def close(self) -> None:
-        """Let everybody go, and nobody in until the next :meth:`run`."""
+        """Close all connections and accept none until the next :meth:`run`."""
         self._closed = True
         for listener in self._listeners.values():
             listener.close()
@@ -175,12 +175,12 @@ class ServiceProxy:
 
     async def _follow(self, api: Api, event: Event, namespace: str, name: str) -> bool:
         """Bring the listeners of one service up to date; True if one could not be opened."""
-        wanted = {} if self._closed else self._wanted(api, namespace, name)
+        desired = {} if self._closed else self._desired(api, namespace, name)
         ours = [key for key in self._listeners if key[:2] == (namespace, name)]
-        for key in [key for key in ours if key[2:] not in wanted]:
+        for key in [key for key in ours if key[2:] not in desired]:
             self._listeners.pop(key).close()
         failed = False
-        for (address, port), (targets, unready) in wanted.items():
+        for (address, port), (targets, unready) in desired.items():
             listener = self._listeners.setdefault((namespace, name, address, port), Listener(address, port))
             try:
                 await listener.follow(targets, unready)
@@ -190,10 +190,10 @@ class ServiceProxy:
         return failed
 
     @staticmethod
-    def _wanted(
+    def _desired(
         api: Api, namespace: str, name: str
     ) -> dict[tuple[str, int], tuple[tuple[Target, ...], tuple[Target, ...]]]:
-        """By address and port: where it leads to, and targets that are there and not ready."""
+        """Map each address and port to its ready and unready targets."""
         with contextlib.suppress(Status):
             service = api.get("services", namespace, name)
             address = service["spec"].get("clusterIP") or "None"

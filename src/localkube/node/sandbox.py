@@ -1,4 +1,4 @@
-"""How this machine starts a container's program: as which user, with which Python, and how it is ended for certain.
+"""Starting a container's program: its user, its Python, and reliable cleanup of its processes.
 
 Every program has a shim for a parent, which outlives localkube and writes its own pid and, at the end, the exit code:
 
@@ -7,10 +7,9 @@ Every program has a shim for a parent, which outlives localkube and writes its o
   with it holds one thing, the /proc by which Patroni recognises its postmaster; no other mount is made.)
 * elsewhere ``reaper.py``, a child subreaper that kills what is left.
 
-As root, pods run as an unprivileged user, who must be able to enter the home. Where that user cannot reach the
-interpreter or the environment (a Python below a closed /root), the first cure that works is taken: the system's Python
-of the same version with our packages, or the capability to read everything (CAP_DAC_READ_SEARCH), which spares us
-moving anything.
+Under root, pods run as an unprivileged user, who must have access to the home. If that user cannot read the interpreter
+or its packages (under /root, for example), two fallbacks are tried: the system's Python of the same version with our
+packages, then the capability CAP_DAC_READ_SEARCH.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class Launch:
     prefix: Path
     command: Sequence[str]
     environment: Mapping[str, str]
-    folder: Path
+    directory: Path
     log: Path
 
 
@@ -53,12 +52,12 @@ class Sandbox:
     python: str
     pythonpath: str
     become: tuple[str, ...] = ()
-    """The words before a command that make it run as the pods' user."""
+    """Command prefix that switches to the pods' user."""
     namespace: tuple[str, ...] = ()
-    """The words before a command that give it a PID namespace; empty where that is not allowed."""
+    """Command prefix that creates a PID namespace; empty if that is not permitted."""
 
     def start(self, launch: Launch) -> subprocess.Popen[bytes]:
-        """The shim; the program is below it. Neither ends with us."""
+        """Start the shim, which starts the program. Both outlive localkube."""
         if self.namespace:
             shim = ["/bin/sh", "-c", SHIM, str(launch.prefix), *self.namespace]
         else:
@@ -71,7 +70,7 @@ class Sandbox:
                 stdout=log,
                 stderr=log,
                 env=dict(launch.environment),
-                cwd=launch.folder,
+                cwd=launch.directory,
                 start_new_session=True,
             )
 
@@ -79,29 +78,29 @@ class Sandbox:
         """The program's pid on this machine, 0 if it has ended or not yet begun."""
         return processes.first_child(shim, 2 if self.namespace else 1)
 
-    def enter(self, program: int, folder: Path, command: Sequence[str], *, tty: bool = False) -> list[str]:
+    def enter(self, program: int, directory: Path, command: Sequence[str], *, tty: bool = False) -> list[str]:
         """The command line that runs one more command beside a running program.
 
         With ``tty`` its standard input becomes its controlling terminal; the session must begin inside the namespace,
         or a shell cannot do job control.
         """
         session = [_tool("setsid"), "--ctty", "--wait"] if tty else []
-        inside = [*self.become, *session, _tool("env"), "-C", str(folder), *command]
+        inside = [*self.become, *session, _tool("env"), "-C", str(directory), *command]
         if not self.namespace:
             return inside
         user = [] if os.geteuid() == 0 else ["-U", "--preserve-credentials"]
         return [_tool("nsenter"), "-t", str(program), *user, "-p", "-m", "--", *inside]
 
     def own(self, path: Path) -> None:
-        """Hand a file or folder to the pods' user."""
+        """Hand a file or directory to the pods' user."""
         if os.geteuid() == 0:
             os.chown(path, self.uid, self.gid, follow_symlinks=False)
 
 
 def probe(*places: Path, user: str = "", namespaces: bool = True) -> Sandbox:
-    """Find out what works here, by trying; no PID namespaces if they are not wanted. Blocks some ten milliseconds.
+    """Detect which sandbox features work on this machine. Blocks for tens of milliseconds.
 
-    ``places`` are the folders that pods must reach: the home and the cache of packages.
+    ``places`` are the directories that pods must reach: the home and the cache of packages.
 
     :raises SandboxError: when the pods' user cannot reach what it needs, by any way.
     """
@@ -120,11 +119,11 @@ def probe(*places: Path, user: str = "", namespaces: bool = True) -> Sandbox:
 def _unprivileged(sandbox: Sandbox, places: Sequence[Path], user: str) -> Sandbox:
     entry = _user(user)
     become = (_tool("setpriv"), f"--reuid={entry.pw_uid}", f"--regid={entry.pw_gid}", "--clear-groups")
-    # Before the capability below: PostgreSQL's programs look for each other by access(2), which knows none of it.
+    # Checked without the capability: PostgreSQL finds its programs with access(2), which ignores it.
     if closed := [str(place) for place in places if not _works([*become, _tool("env"), "ls", "-d", f"{place}/."])]:
         raise SandboxError(
             f"as root, pods run as user {entry.pw_name}, who cannot enter {', '.join(closed)}: set PGHERD_HOME to a "
-            "folder that all may enter, such as /var/lib/pgherd, or run as an ordinary user"
+            "directory that all may enter, such as /var/lib/pgherd, or run as an ordinary user"
         )
     packages = [path for path in sys.path if os.path.isdir(path) and not path.startswith(sys.base_prefix + os.sep)]
     system = "/usr/bin/python3"
@@ -134,17 +133,17 @@ def _unprivileged(sandbox: Sandbox, places: Sequence[Path], user: str) -> Sandbo
         (become, system, os.pathsep.join(packages)),
         ((*become, *READ_ALL), sys.executable, ""),
     ]
-    for words, python, path in ways:
+    for argv, python, path in ways:
         if python == system and not _same_version(system):
             continue
         # By way of env: setpriv itself still has root's capabilities when it looks the program up, the program has not.
-        if _works([*words, _tool("env"), f"PYTHONPATH={path}", python, "-c", REACHABLE, *reached[1:]]):
+        if _works([*argv, _tool("env"), f"PYTHONPATH={path}", python, "-c", REACHABLE, *reached[1:]]):
             return replace(
-                sandbox, uid=entry.pw_uid, gid=entry.pw_gid, python=python, pythonpath=path, become=(*words, "--")
+                sandbox, uid=entry.pw_uid, gid=entry.pw_gid, python=python, pythonpath=path, become=(*argv, "--")
             )
     raise SandboxError(
         f"as root, pods run as user {entry.pw_name}, who cannot reach all of {', '.join(reached)}: install below "
-        f"a folder that all may enter and set PGHERD_HOME to one, or run as an ordinary user"
+        f"a directory that all may enter and set PGHERD_HOME to one, or run as an ordinary user"
     )
 
 

@@ -1,4 +1,4 @@
-"""One more command beside a running program: ``kubectl exec``, exec probes and hooks."""
+"""Commands in a running container: ``kubectl exec``, exec probes and hooks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from localkube.node.sandbox import Sandbox
 
 BLOCK = 32768
 FULL_PAUSE = 0.01
-"""Seconds until a terminal that takes no more is tried again."""
+"""Seconds before retrying a write to a full terminal."""
 
 
 @dataclass
@@ -36,7 +36,7 @@ class Command:
                 await self.process.stdin.drain()
 
     async def _type(self, data: bytes) -> None:
-        """All of it, however slowly the program reads."""
+        """Write all data, however slowly the program reads."""
         while data:
             try:
                 data = data[os.write(self.terminal, data) :]
@@ -101,9 +101,9 @@ class Command:
         await self.wait()
 
 
-async def start(words: Sequence[str], environment: Mapping[str, str], *, stdin: bool) -> Command:
+async def start(argv: Sequence[str], environment: Mapping[str, str], *, stdin: bool) -> Command:
     process = await asyncio.create_subprocess_exec(
-        *words,
+        *argv,
         stdin=asyncio.subprocess.PIPE if stdin else asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
@@ -114,14 +114,14 @@ async def start(words: Sequence[str], environment: Mapping[str, str], *, stdin: 
     return Command(process)
 
 
-async def start_in_terminal(words: Sequence[str], environment: Mapping[str, str], sandbox: Sandbox) -> Command:
+async def start_in_terminal(argv: Sequence[str], environment: Mapping[str, str], sandbox: Sandbox) -> Command:
     ours, theirs = pty.openpty()
     os.set_blocking(ours, False)
     if os.geteuid() == 0:
         os.fchown(theirs, sandbox.uid, sandbox.gid)
     try:
         process = await asyncio.create_subprocess_exec(
-            *words,
+            *argv,
             stdin=theirs,
             stdout=theirs,
             stderr=theirs,
@@ -134,12 +134,12 @@ async def start_in_terminal(words: Sequence[str], environment: Mapping[str, str]
     return Command(process, ours)
 
 
-async def run(words: Sequence[str], environment: Mapping[str, str], seconds: float) -> tuple[int, str]:
+async def run(argv: Sequence[str], environment: Mapping[str, str], seconds: float) -> tuple[int, str]:
     """Exit code and the first line of output.
 
     :raises TimeoutError: after so many seconds; the command is then ended.
     """
-    command = await start(words, environment, stdin=False)
+    command = await start(argv, environment, stdin=False)
     try:
         async with asyncio.timeout(seconds):
             out, err = await command.process.communicate()

@@ -1,9 +1,8 @@
-"""A container's root folder, and its volumes in it.
+"""A container's root directory, and its volumes in it.
 
-No mounts are made: a container has a folder of its own that stands for its file system's root (``PGHERD_POD_ROOT``), a
-volume is a folder or tree of files of the pod, and a mount is a symbolic link to it. A claim's folder belongs to the
-claim and stays when the pod goes; an ephemeral volume is a folder of the pod, without a claim. Secrets and ConfigMaps
-are written file by file with a rename, so a reader never sees half of one, and are written again when they change.
+Nothing is mounted. A container's root is a directory (``PGHERD_POD_ROOT``), and a mount is a symlink to the volume's
+directory. A claim's directory outlives the pod; an ephemeral volume has no claim and does not. Files of Secrets and
+ConfigMaps are replaced atomically whenever they change.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ SKELETON = (
     "var/log",
     "var/lib",
 )
-TOKEN_FOLDER = "var/run/secrets/kubernetes.io/serviceaccount"
+TOKEN_DIRECTORY = "var/run/secrets/kubernetes.io/serviceaccount"
 
 
 class MountError(Exception):
@@ -38,21 +37,21 @@ class MountError(Exception):
 
 
 def claim_directory(home: Path, claim: Object) -> Path:
-    """Where the data of a PersistentVolumeClaim lives; another claim of the same name has another folder."""
+    """Where the data of a PersistentVolumeClaim lives; another claim of the same name has another directory."""
     meta = claim["metadata"]
     return home.joinpath("claims", f"{meta['namespace']}_{meta['name']}_{meta['uid'][:8]}")
 
 
 @dataclass(frozen=True)
 class Volumes:
-    """The volumes of one pod. ``folder`` is the pod's own."""
+    """The volumes of one pod. ``directory`` is the pod's own."""
 
     home: Path
-    folder: Path
+    directory: Path
     sources: Sources
     sandbox: Sandbox
     token: str
-    """The service account's; empty for a pod that wants none."""
+    """The service account token; empty if the pod opts out."""
 
     def prepare(self) -> None:
         """Make or refresh all volumes.
@@ -75,9 +74,9 @@ class Volumes:
         for mount in mounts:
             target = self._place(by_name[mount["name"]]) / (mount.get("subPath") or "")
             if not target.exists():
-                self.make_folder(target)
+                self.make_directory(target)
             link = root / mount["mountPath"].strip("/")
-            self.make_folder(link.parent)
+            self.make_directory(link.parent)
             if link.is_symlink():
                 link.unlink()
             elif link.is_dir():
@@ -85,24 +84,24 @@ class Volumes:
             link.symlink_to(target)
 
     def claims(self) -> list[Path]:
-        """The folders of the pod's claims."""
+        """The directories of the pod's claims."""
         volumes = self.sources.pod["spec"].get("volumes") or []
         return [self._place(volume) for volume in volumes if "persistentVolumeClaim" in volume]
 
-    def make_folder(self, path: Path) -> None:
-        """With its parents, all belonging to the pods' user."""
+    def make_directory(self, path: Path) -> None:
+        """Create a directory and its parents, owned by the pods' user."""
         if not path.is_dir():
-            self.make_folder(path.parent)
+            self.make_directory(path.parent)
             path.mkdir(exist_ok=True)
             self.sandbox.own(path)
 
     def _place(self, volume: Object) -> Path:
-        place = self.folder / ".volumes" / str(volume["name"])
+        place = self.directory / ".volumes" / str(volume["name"])
         if claim := volume.get("persistentVolumeClaim"):
             place = claim_directory(self.home, self._claim(claim["claimName"]))
         elif "hostPath" in volume:
             return Path(str(volume["hostPath"]["path"]))
-        self.make_folder(place)
+        self.make_directory(place)
         return place
 
     def _claim(self, name: str) -> Object:
@@ -140,15 +139,15 @@ class Volumes:
     def _write_tree(self, place: Path, files: Sequence[tuple[Path, bytes, int]]) -> None:
         for path, content, mode in files:
             self.write(path, content, mode)
-        wanted = {path for path, _, _ in files}
-        for path in [path for path in place.rglob("*") if path.is_file() and path not in wanted]:
+        desired = {path for path, _, _ in files}
+        for path in [path for path in place.rglob("*") if path.is_file() and path not in desired]:
             path.unlink()
 
     def write(self, path: Path, content: bytes, mode: int = 0o644) -> None:
-        """Whole or not at all; nothing happens if it is so already."""
+        """Write a file atomically, unless it is already up to date."""
         if path.exists() and path.read_bytes() == content and path.stat().st_mode & 0o7777 == mode:
             return
-        self.make_folder(path.parent)
+        self.make_directory(path.parent)
         draft = path.with_name(f".{path.name}.new")
         draft.touch(mode=0o600)
         draft.write_bytes(content)
@@ -157,19 +156,19 @@ class Volumes:
         draft.replace(path)
 
     def make_root(self, root: Path, image: Image) -> None:
-        """The folders that a program of the image expects, and the image's programs."""
+        """The directories that a program of the image expects, and the image's programs."""
         for name in SKELETON:
-            self.make_folder(root / name)
+            self.make_directory(root / name)
         if not (root / "var/run").is_symlink():
             (root / "var/run").symlink_to("../run")
         (root / "tmp").chmod(0o1777)
-        for name, words in {"python3": ("{python}",), **image.programs}.items():
-            quoted = " ".join(f"'{word.replace('{python}', self.sandbox.python)}'" for word in words)
+        for name, argv in {"python3": ("{python}",), **image.programs}.items():
+            quoted = " ".join(f"'{word.replace('{python}', self.sandbox.python)}'" for word in argv)
             self.write(root / "usr/bin" / name, f'#!/bin/sh\nexec {quoted} "$@"\n'.encode(), 0o755)
         if self.token:
-            self.write(root / TOKEN_FOLDER / "token", self.token.encode(), 0o600)
+            self.write(root / TOKEN_DIRECTORY / "token", self.token.encode(), 0o600)
             namespace = self.sources.pod["metadata"]["namespace"]
-            self.write(root / TOKEN_FOLDER / "namespace", namespace.encode())
+            self.write(root / TOKEN_DIRECTORY / "namespace", namespace.encode())
 
 
 def link_postgresql(root: Path, major: int, installed: Path) -> Path:
@@ -180,7 +179,7 @@ def link_postgresql(root: Path, major: int, installed: Path) -> Path:
 
 
 def link_program(link: Path, installed: Path) -> None:
-    """Show in a container what is installed on the machine."""
+    """Make a host path available in a container."""
     if not link.is_symlink() or os.readlink(link) != str(installed):
         link.unlink(missing_ok=True)
         link.symlink_to(installed)

@@ -53,7 +53,7 @@ def test_no_older_minor_version_is_taken(major: int) -> None:
 
 def test_a_package_that_is_another_is_refused(patchelf: conda.Program, tmp_path: Path) -> None:
     changed = replace(patchelf, packages=dict.fromkeys(patchelf.packages, "0" * 64))
-    with pytest.raises(PackageError, match=r"is not the package that is expected"):
+    with pytest.raises(PackageError, match=r"does not have the expected SHA-256"):
         conda.install(changed, tmp_path / "place")
     assert not (tmp_path / "place").exists()
 
@@ -62,7 +62,7 @@ def test_a_mirror_that_does_not_answer_is_named_without_its_password(
     patchelf: conda.Program, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://me:secret@127.0.0.1:1/token")
-    with pytest.raises(PackageError, match=r"from 127\.0\.0\.1: ConnectionError\. Cure: ") as error:
+    with pytest.raises(PackageError, match=r"from 127\.0\.0\.1: ConnectionError\. To fix: ") as error:
         conda.install(patchelf, home / "place")
     assert "secret" not in str(error.value)
     assert "token" not in str(error.value)
