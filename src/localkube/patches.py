@@ -152,7 +152,7 @@ def _strategic_list(node: Node, live: list[Any], patch: list[Any]) -> list[Any]:
 
 
 def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str) -> list[Any]:
-    """What the patch names in the patch's order; the others before whatever they stood before in the live list."""
+    """Order patched items as in the patch. Other items stay before their successor in the live list."""
 
     def name(item: Any) -> str:
         return str(item.get(key) if key and isinstance(item, dict) else item)

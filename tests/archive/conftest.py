@@ -33,7 +33,7 @@ def storage() -> Iterator[Storage]:
 
 @pytest.fixture(params=STORES)
 def variables(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, str]:
-    """What names an empty archive in a store of each kind."""
+    """Variables for an empty archive in a store of each kind."""
     if request.param == "folder":
         root = tmp_path / "archive"
         root.mkdir()

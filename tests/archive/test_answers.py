@@ -1,4 +1,4 @@
-"""What a store's answer means, in the words of obstore."""
+"""Classification of the errors that obstore reports."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ ROOT = Path(__file__).parent / "walg"
 EXPECTED: dict[str, Any] = json.loads((ROOT / "expected.json").read_text())
 CHAIN = "lz4-chain-pg17"
 SELECTION = {"after-full", "timeline-2"}
-"""Of the chain; of the others the last moment."""
+"""Targets tested for the chain. Other archives use the latest point in time."""
 
 pytestmark = pytest.mark.cluster
 
@@ -117,7 +117,7 @@ def test_a_transaction_is_found_by_its_number_of_64_bits() -> None:
 
 
 def test_a_second_try_empties_no_folder_but_those_of_the_first(tmp_path: Path) -> None:
-    """Somebody forgets to say again where the tablespace goes, and its former place belongs to the living server."""
+    """The retry omits the tablespace mapping, and the original location belongs to the running server."""
     archive = archive_of("zstd-tablespace-pg18")
     (backup,) = read_contents(archive).backups
     (oid,) = (space.oid for space in backup.tablespaces)

@@ -124,7 +124,7 @@ def test_calls_of_walg_delete_what_it_would(call: str, deleted: list[object]) ->
 
 
 def test_what_cannot_be_restored_is_not_retained_in_place_of_what_can() -> None:
-    """WAL was not archived any more when the last two backups were made."""
+    """WAL was no longer archived when the last two backups were made."""
     archive = contents([FIRST, BETWEEN, SECOND, LAST], range(5, 25))
     assert deletion_of(archive, "retain", ["2"]).backups == ()
     assert deletion_of(archive, "retain", ["FULL", "1"]).backups == ()

@@ -258,7 +258,7 @@ def test_the_first_backup_of_a_cluster_with_small_segments() -> None:
 
 
 def test_a_backup_that_a_new_timeline_cuts_in_two_is_refused() -> None:
-    """Its name has one timeline, and nobody would find all of its WAL there."""
+    """Its name has one timeline, and recovery would not find all of its WAL there."""
     with source(17) as original, place(17) as replica:
         primary = original.database
         primary.start(**original.archiving)

@@ -106,9 +106,9 @@ def test_an_empty_archive_is_refused() -> None:
 
 
 def test_a_moment_before_the_data_were_exchanged_is_still_there() -> None:
-    """Timeline 2 begins anew: its history file names no ancestor."""
+    """Timeline 2 starts a new history: its history file names no ancestor."""
     after = full_backup(40, timeline=2)
-    archive = contents([FIRST, SECOND, after], range(5, 35), {2: range(37, 50)}, t2="# begins anew\n")
+    archive = contents([FIRST, SECOND, after], range(5, 35), {2: range(37, 50)}, t2="# new history\n")
     assert chosen(archive, Target(time=time_of(45))) == [after.name]
     assert chosen(archive, Target(time=time_of(15))) == [FIRST.name]
     assert chosen(archive, Target()) == [after.name]
@@ -126,6 +126,6 @@ def test_a_timeline_that_was_given_up_is_no_history_of_its_own() -> None:
 def test_of_two_histories_with_one_moment_the_later_one_counts() -> None:
     """The data of timeline 2 served from 20 to 25, and then those of timeline 1 came back."""
     given_up = full_backup(21, timeline=2)
-    archive = contents([FIRST, given_up], range(5, 40), {2: range(20, 26)}, t2="# begins anew\n")
+    archive = contents([FIRST, given_up], range(5, 40), {2: range(20, 26)}, t2="# new history\n")
     assert chosen(archive, Target(time=time_of(24))) == [FIRST.name]
     assert [(window.start, window.end) for window in all_windows(archive)] == [(FIRST.finished, time_of(39))]

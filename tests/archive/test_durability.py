@@ -1,4 +1,4 @@
-"""What has to be on the disk before a restored directory may be started."""
+"""Files must be on disk before a restored directory may be started."""
 
 from __future__ import annotations
 

@@ -111,7 +111,7 @@ def test_a_key_that_cannot_be_used_is_named_and_not_shown() -> None:
 
 
 def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) -> None:
-    """What is there stays readable without the key only; new backups and WAL go on."""
+    """Existing objects are readable only without the key; new backups and WAL go on."""
     shutil.copytree(Path(__file__).parent / "walg" / "lz4-chain-pg17", tmp_path / "archive")
     clear = {"WALG_FILE_PREFIX": str(tmp_path / "archive")}
     archive = open_archive({**clear, **SODIUM})
@@ -136,7 +136,7 @@ def test_an_increment_needs_a_parent_with_the_same_key(tmp_path: Path, home: Pat
         archive.store.write(f"basebackups_005/{parent.name}/tar_partitions/backup_label.tar.lz4", content)
         for others in ({}, SODIUM, OTHER, public):
             later = open_archive({"WALG_FILE_PREFIX": str(tmp_path), **others})
-            # With a public key alone nobody can tell whose key it was.
+            # With a public key alone the earlier key cannot be identified.
             if others != public or keys in ({}, public):
                 assert backup.has_one_key(later, parent) == (others in fitting), (keys, others)
 

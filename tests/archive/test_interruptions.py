@@ -165,7 +165,7 @@ def test_only_one_makes_a_backup_of_one_name(store: Store) -> None:
     assert list(store.tree(name.directory)) == []
 
 
-def test_a_backup_that_was_given_up_is_made_anew(tmp_path: Path) -> None:
+def test_a_backup_that_was_given_up_is_taken_again(tmp_path: Path) -> None:
     archive, name = open_archive({"WALG_FILE_PREFIX": str(tmp_path)}), BackupName("000000010000000000000002")
     for left in ("maker", "tar_partitions/part_007.tar.lz4"):
         archive.store.write(f"{name.directory}/{left}", [b"."])

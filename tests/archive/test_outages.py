@@ -112,7 +112,7 @@ def test_a_read_of_an_object_that_was_replaced_or_deleted_fails(scripted: Script
 
 
 @pytest.mark.parametrize("fault", [NO_BACKEND, NO_BUCKET, SLOW_DOWN], ids=["no backend", "no bucket", "throttled"])
-def test_a_store_that_is_away_does_not_say_that_an_object_is_missing(scripted: Scripted, fault: Fault) -> None:
+def test_a_store_that_is_unreachable_does_not_say_that_an_object_is_missing(scripted: Scripted, fault: Fault) -> None:
     proxy, variables = scripted
     store = open_store(variables, patience=0.3)
     store.write("one", [b"1"])
@@ -258,7 +258,7 @@ def test_a_backup_and_its_restore_outlast_an_outage_of_minutes(scripted: Scripte
     stored = full.back_up(archive, server.data, server.conninfo, options)
     begun: set[str] = set()
 
-    def is_away(call: Call) -> bool:
+    def is_unreachable(call: Call) -> bool:
         """For the files, from the second request of each kind on."""
         if "partNumber" not in call.query and not (call.method == "GET" and "/part_" in call.path):
             return False
@@ -266,7 +266,7 @@ def test_a_backup_and_its_restore_outlast_an_outage_of_minutes(scripted: Scripte
         begun.add(call.method)
         return fails
 
-    with ThreadPoolExecutor(2) as threads, proxy.meeting(SLOW_DOWN, when=is_away):
+    with ThreadPoolExecutor(2) as threads, proxy.meeting(SLOW_DOWN, when=is_unreachable):
         backing_up = threads.submit(full.back_up, archive, server.data, server.conninfo, options)
         restoring = threads.submit(restored, archive, stored)
         time.sleep(OUTAGE)
@@ -286,7 +286,7 @@ def test_a_backup_is_not_refused_because_of_its_own_claim(scripted: Scripted, fa
         return call.method == "PUT" and call.path.endswith("/maker")
 
     proxy.meet(fault, when=claims, times=1)
-    with Draft(archive, name), pytest.raises(AlreadyStored, match=f"makes {name}"), Draft(archive, name):
+    with Draft(archive, name), pytest.raises(AlreadyStored, match=f"is writing {name}"), Draft(archive, name):
         pass
     proxy.meet(Fault(412, "PreconditionFailed"), when=claims, times=1)
     with pytest.raises(AlreadyStored, match="try again"), Draft(archive, name):

@@ -1,4 +1,4 @@
-"""What the log says about a long transfer."""
+"""Progress logging for a long transfer."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def test_a_line_has_bytes_share_and_remaining_time() -> None:
     with listening(said.append):
         progress = Progress("restoring base_1", 4 * GIB, lambda: now)
         progress.add(GIB - 4)
-        assert said == [], "most transfers are over before anybody asks"
+        assert said == [], "most transfers are over before the first line is due"
         now = 60.0
         assert list(progress.counted([b"abcd"])) == [b"abcd"]
         assert said == ["restoring base_1: 1.0 GiB of 4.0 GiB (25 %), about 3 min left"]

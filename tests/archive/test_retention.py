@@ -1,4 +1,4 @@
-"""What is deleted: whatever the chains and the policy, all that stays can be restored, and the window is kept."""
+"""Retention: whatever the chains and the policy, all that stays can be restored, and the window is kept."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_a_clock_that_is_ahead_makes_no_backup_older() -> None:
 
 
 def test_backups_that_cannot_be_restored_push_no_good_one_out() -> None:
-    """A disk went bad on the fifth day, and nobody looked at the alerts."""
+    """A disk went bad on the fifth day, and the alerts were ignored."""
     unsound = [backup.name for backup in FULL[5:]]
     assert expire(DAILY, Policy(2, timedelta(days=2)), NOW, unsound).backups == tuple(
         backup.name for backup in reversed(FULL[:3])

@@ -93,7 +93,7 @@ def has_caught_up(standby: Database, primary: Database) -> bool:
 
 
 def streams(primary: Database) -> bool:
-    """Whether a standby of this server does."""
+    """True if a standby of this server does."""
     with primary.connect() as connection:
         question = "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming'"
         return connection.execute(question).fetchone() is not None

@@ -1,4 +1,4 @@
-"""What every store promises, on each kind of store."""
+"""The store invariants, on each kind of store."""
 
 from __future__ import annotations
 

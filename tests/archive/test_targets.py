@@ -1,6 +1,6 @@
 """Random moments of a server under load, restored exactly: the rows committed before, and no other.
 
-A session looks at the table while nobody can write to it, and notes what is there with the time, the position, a
+A session reads the table while writes are blocked, and notes what is there with the time, the position, a
 restore point, or the transaction that it writes itself. Fifty moments in all (``archive.extent``), else four.
 """
 
@@ -173,7 +173,7 @@ def test_a_moment_is_refused_whose_wal_is_still_on_its_way(original: Source) -> 
 
 
 def test_what_is_archived_during_the_restore_is_left_out(original: Source) -> None:
-    """The server was idle at the moment, no transaction marks it. The mistake follows while somebody restores."""
+    """The server was idle at the moment, no transaction marks it. The mistake follows during the restore."""
     with original.database.connect() as connection:
         connection.execute("CREATE TABLE precious AS SELECT 1 AS n")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)

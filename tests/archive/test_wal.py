@@ -73,7 +73,9 @@ def test_two_clusters_in_one_place_overwrite_nothing(variables: dict[str, str], 
     archive.push(segment)
     other = tmp_path / FIRST
     walg_archive("zstd-tablespace-pg18").fetch(FIRST, other)
-    with pytest.raises(ForeignContent, match=r"of the cluster with the system identifier \d+, this one has \d+"):
+    with pytest.raises(
+        ForeignContent, match=r"belongs to the cluster with the system identifier \d+, this one has \d+"
+    ):
         archive.push(other)
     archive.fetch(FIRST, tmp_path / "back")
     assert (tmp_path / "back").read_bytes() == segment.read_bytes()

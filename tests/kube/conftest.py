@@ -115,7 +115,7 @@ async def serve_postgresqls(kube: Kube) -> None:
     await until(served)
 
 
-async def somebody_patches(kube: Kube, ref: Ref[Any], body: Any) -> None:
+async def patch_externally(kube: Kube, ref: Ref[Any], body: Any) -> None:
     """A merge patch by another field manager."""
     call = Call("PATCH", ref.path, "patch", {"fieldManager": "kubectl-edit"}, body, "application/merge-patch+json")
     await kube.connection.fetch(call)

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kube.conftest import new_namespace, somebody_patches
+from kube.conftest import new_namespace, patch_externally
 from kube.manifests import service, stateful_set
 from pgherd.errors import Conflict
 from pgherd.facts import decoding, fingerprint
@@ -70,7 +70,7 @@ async def test_what_others_own_stays_theirs(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = service("c", namespace)
     await written_by_the_reference(kube, SERVICES, manifest)
-    await somebody_patches(kube, SERVICES.of(manifest), {"metadata": {"labels": {"theirs": "x"}}})
+    await patch_externally(kube, SERVICES.of(manifest), {"metadata": {"labels": {"theirs": "x"}}})
     await adopt(kube, manifest)
     applied = await kube.apply(SERVICES, manifest)
     assert applied.metadata.labels["theirs"] == "x"
@@ -89,12 +89,12 @@ async def test_a_change_in_the_middle_of_an_adoption_is_a_conflict(kube: Kube, m
     await written_by_the_reference(kube, SERVICES, manifest)
     read = kube.get
 
-    async def read_before_somebody_writes(ref: Ref[Any]) -> Any:
+    async def read_before_external_write(ref: Ref[Any]) -> Any:
         answer = await read(ref)
         await kube.patch(ref, {"metadata": {"labels": {"written-after": answer["metadata"]["resourceVersion"]}}})
         return answer
 
-    monkeypatch.setattr(kube, "get", read_before_somebody_writes)
+    monkeypatch.setattr(kube, "get", read_before_external_write)
     with pytest.raises(Conflict):
         await adopt(kube, manifest)
 

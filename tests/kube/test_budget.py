@@ -42,7 +42,7 @@ async def test_unused_budget_is_saved_up_to_the_burst_only() -> None:
 
 
 @pytest.mark.looptime
-async def test_a_pause_stops_everybody_but_not_for_ever() -> None:
+async def test_a_pause_stops_all_requests_but_not_forever() -> None:
     budget = Budget(rate=50, burst=100)
     loop = asyncio.get_running_loop()
     begin = loop.time()

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kube.conftest import Server, new_namespace, serve_postgresqls, somebody_patches
+from kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
 from kube.manifests import config_map, metadata, stateful_set
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, Invalid, NotFound, PgherdError, Unreachable
@@ -24,7 +24,7 @@ async def test_apply_makes_changes_and_removes_what_is_no_longer_wanted(kube: Ku
     made = await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1", b="2"))
     assert made.data == {"a": "1", "b": "2"}
     ref = CONFIG_MAPS.at(namespace, "m")
-    await somebody_patches(kube, ref, {"data": {"theirs": "3", "a": "edited"}})
+    await patch_externally(kube, ref, {"data": {"theirs": "3", "a": "edited"}})
     await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1"))
     assert (await kube.get(ref)).data == {"a": "1", "theirs": "3"}
 
@@ -250,12 +250,12 @@ async def test_a_wrong_token_is_forbidden(server: Server, tmp_path: Any) -> None
     await kube.close()
 
 
-async def test_nobody_listening_is_unreachable(server: Server, tmp_path: Any) -> None:
+async def test_a_closed_port_is_unreachable(server: Server, tmp_path: Any) -> None:
     import yaml
 
     document = yaml.safe_load(server.kubeconfig.read_text())
     document["clusters"][0]["cluster"]["server"] = "http://127.0.0.1:9"
-    path = tmp_path / "nobody"
+    path = tmp_path / "closed"
     path.write_text(yaml.safe_dump(document))
     kube = await connect(path)
     with pytest.raises(Unreachable, match=r"list configmaps: no answer from http://127\.0\.0\.1:9"):

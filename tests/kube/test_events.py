@@ -84,7 +84,7 @@ async def test_an_event_that_has_expired_is_made_again(kube: Kube) -> None:
     assert [event.count for event in await events(kube, namespace)] == [1]
 
 
-async def test_what_cannot_be_written_disturbs_nobody(local: Server, local_kube: Kube) -> None:
+async def test_a_failed_write_does_not_affect_the_caller(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     recorder = Recorder(local_kube)
     writing = asyncio.create_task(recorder.run())

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from kube.conftest import Server, new_namespace, somebody_patches, until
+from kube.conftest import Server, new_namespace, patch_externally, until
 from kube.manifests import config_map
 from pgherd.errors import Fenced
 from pgherd.kube.client import Kube
@@ -91,7 +91,7 @@ async def test_one_of_two_leads_and_gives_the_lease_back_at_its_end(kube: Kube) 
     assert not one.election.fence.holds
     await until(lambda: two.leads)
     handed_over = asyncio.get_running_loop().time() - start
-    assert handed_over < SHORT["duration"], "the lease was given back, nobody had to wait for its end"
+    assert handed_over < SHORT["duration"], "the lease was released before it expired"
     lease = await kube.get(LEASES.at(namespace, "pgherd"))
     assert (lease.spec.holder_identity, lease.spec.lease_transitions) == ("two", 1)
     await two.stop()
@@ -156,7 +156,7 @@ async def test_without_a_right_to_leases_the_record_stands_elsewhere(local: Serv
     await two.stop()
 
 
-async def test_a_server_that_starts_moves_nobody_to_another_record(local: Server, local_kube: Kube) -> None:
+async def test_a_server_that_starts_moves_no_candidate_to_another_record(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.*", code=403, times=MAX_REFUSALS - 1)
     one = candidate(local_kube, namespace, "one")
@@ -202,11 +202,11 @@ async def test_work_that_ends_or_fails_gives_the_lease_back(kube: Kube) -> None:
     assert not await holder(kube, namespace)
 
 
-async def test_a_lease_that_somebody_takes_ends_the_work(kube: Kube) -> None:
+async def test_a_lease_that_another_client_takes_ends_the_work(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
     await until(lambda: one.leads)
-    await somebody_patches(kube, LEASES.at(namespace, "pgherd"), {"spec": {"holderIdentity": "thief"}})
+    await patch_externally(kube, LEASES.at(namespace, "pgherd"), {"spec": {"holderIdentity": "thief"}})
     await asyncio.wait((one.task,), timeout=60)
     with pytest.raises(Fenced, match="taken by thief"):
         one.task.result()
@@ -215,11 +215,11 @@ async def test_a_lease_that_somebody_takes_ends_the_work(kube: Kube) -> None:
     assert await holder(kube, namespace) == "thief", "what is not ours is not given back"
 
 
-async def test_a_lease_that_somebody_touches_or_deletes(kube: Kube) -> None:
+async def test_a_lease_that_another_client_touches_or_deletes(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
     await until(lambda: one.leads)
-    await somebody_patches(kube, LEASES.at(namespace, "pgherd"), {"metadata": {"labels": {"a": "b"}}})
+    await patch_externally(kube, LEASES.at(namespace, "pgherd"), {"metadata": {"labels": {"a": "b"}}})
     await asyncio.sleep(1)
     assert one.leads, "a label is no reason to stop"
     await kube.delete(LEASES.at(namespace, "pgherd"))
@@ -264,7 +264,7 @@ async def test_a_renewal_whose_answer_is_lost_is_no_loss(local: Server, local_ku
     await one.stop()
 
 
-async def test_a_standby_survives_a_server_that_is_away(local: Server, local_kube: Kube) -> None:
+async def test_a_standby_survives_a_server_that_is_unreachable(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.coordination.k8s.io", code=500, times=3)
     local.faults.add("cut-before", resource="leases.coordination.k8s.io", times=2)

@@ -123,7 +123,7 @@ def test_not_current_after_any_difference() -> None:
     del stolen["f:spec"]["f:replicas"]
     wire = {"annotations": live.annotations, "managedFields": [entry(fingerprint.MANAGER, "Apply", stolen)]}
     edited = msgspec.json.decode(msgspec.json.encode(wire), type=Metadata)
-    assert not current(edited.annotations, edited.ownership, manifest), "somebody took a field"
+    assert not current(edited.annotations, edited.ownership, manifest), "another client took a field"
 
 
 def test_who_else_updates_is_known_for_adoption() -> None:

@@ -1,4 +1,4 @@
-"""What grows the file system of a volume that has grown, on a real one: a file of this machine, mounted as a disk."""
+"""Resizing a real file system: a file of this machine, mounted as a disk."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_a_file_system_grows_to_the_size_of_its_volume(tmp_path: Path) -> None:
     subprocess.run(["mkfs.ext4", "-q", disk], check=True, capture_output=True)
     done = run(ON_A_DISK, disk)
     if "Permission denied to resize" in done.stderr or "losetup:" in done.stderr:
-        pytest.skip(f"the kernel lets nobody do it here: {done.stderr.splitlines()[-1]}")
+        pytest.skip(f"the kernel does not permit it here: {done.stderr.splitlines()[-1]}")
     assert int(done.stdout.split()[-1]) > 50, done.stderr
 
 

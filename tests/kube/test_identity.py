@@ -1,4 +1,4 @@
-"""What was planned for one object reaches no other of its name; judged by two API servers."""
+"""A step never affects a recreated object with the same name. Checked against two API servers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FORMER = "5f0c2c0e-0000-4000-8000-000000000000"
 
 
 async def pod(kube: Kube) -> tuple[str, str]:
-    """Namespace and uid of a pod ``a`` that nobody starts."""
+    """Namespace and uid of a pod ``a`` that is never started."""
     namespace = await new_namespace(kube)
     made = await kube.create(
         PODS,

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from kube.conftest import new_namespace, serve_postgresqls, somebody_patches, until
+from kube.conftest import new_namespace, patch_externally, serve_postgresqls, until
 from kube.following import BRISK, caches_of, clusters, following, names, shows_the_truth
 from kube.manifests import config_map, metadata, service
 from pgherd.facts.key import Key
@@ -60,11 +60,11 @@ async def test_an_object_that_leaves_the_selection_leaves_the_cache_and_wakes_bo
     await kube.apply(CONFIG_MAPS, config_map("m", namespace))
     ref = CONFIG_MAPS.at(namespace, "m")
     async with following(kube, namespace, "cluster-name") as follow:
-        await somebody_patches(kube, ref, {"metadata": {"labels": {"cluster-name": "other"}}})
+        await patch_externally(kube, ref, {"metadata": {"labels": {"cluster-name": "other"}}})
         await until(lambda: len(follow.changes) == 2)
         assert follow.changes[-1].clusters == (Key(namespace, "c"), Key(namespace, "other"))
         assert follow.store.of_cluster(Key(namespace, "c")) == []
-        await somebody_patches(kube, ref, {"metadata": {"labels": {"cluster-name": None}}})
+        await patch_externally(kube, ref, {"metadata": {"labels": {"cluster-name": None}}})
         await until(lambda: len(follow.store) == 0)
 
 
@@ -98,7 +98,7 @@ async def test_nothing_is_asked_while_nothing_happens(kube: Kube) -> None:
 
 
 async def test_heartbeats_are_read_together_and_news_are_not_lost(kube: Kube, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Patroni renews its leader object all the time: nobody is told, and the watch is not read for each single one."""
+    """Patroni renews its leader object all the time: this triggers nothing, and events are read in batches."""
     namespace = await new_namespace(kube)
     pause = 0.5
     async with following(kube, namespace, timing=replace(BRISK, heartbeats=pause)) as follow:
@@ -152,7 +152,7 @@ async def test_children_are_found_by_label_or_owner(kube: Kube) -> None:
         assert clusters(changes) == {key}
 
 
-async def test_an_own_status_wakes_nobody_and_any_other_change_does(kube: Kube) -> None:
+async def test_an_own_status_triggers_nothing_and_any_other_change_does(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     await serve_postgresqls(kube)
     await kube.create(POSTGRESQLS, postgresql("c", namespace))
@@ -169,7 +169,7 @@ async def test_an_own_status_wakes_nobody_and_any_other_change_does(kube: Kube) 
             # An event may overtake the answer to the write that caused it; then it wakes, and rightly.
             if len(changes) == seen + 1:
                 return
-        pytest.fail("every status woke somebody, although it was in the cache already")
+        pytest.fail("every status triggered a reconcile, although it was in the cache already")
 
 
 async def test_several_namespaces_but_no_other(kube: Kube) -> None:

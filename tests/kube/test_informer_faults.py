@@ -55,9 +55,7 @@ async def test_a_connection_that_breaks_goes_on_from_where_it_was(
         assert follow.informer.lists == 1
 
 
-async def test_a_410_in_the_stream_finds_the_deletions_that_nobody_told(
-    local: Server, local_kube: Kube, namespace: str
-) -> None:
+async def test_a_410_in_the_stream_finds_missed_deletions(local: Server, local_kube: Kube, namespace: str) -> None:
     await write(local_kube, namespace, *(f"m{number}" for number in range(30)))
     async with following(local_kube, namespace) as follow:
         await watching(local, follow)
@@ -172,7 +170,7 @@ async def test_a_stale_list_undoes_nothing(local: Server, local_kube: Kube, name
 
 
 async def test_a_server_with_a_younger_history_is_believed(local: Server, local_kube: Kube, namespace: str) -> None:
-    """As after etcd was restored: the resource versions start again lower, and the watch would wait for ever."""
+    """As after etcd was restored: the resource versions start again lower, and the watch would wait forever."""
     assert local.cluster is not None
     kept = await local_kube.apply(CONFIG_MAPS, config_map("kept", namespace, a="old"))
     async with following(local_kube, namespace) as follow:
@@ -224,7 +222,9 @@ async def test_a_restarted_server_with_the_same_history_is_not_listed_again(
         assert follow.informer.lists == 1
 
 
-async def test_a_server_that_is_away_for_long_is_found_again(local: Server, local_kube: Kube, namespace: str) -> None:
+async def test_a_server_that_is_unreachable_for_long_is_found_again(
+    local: Server, local_kube: Kube, namespace: str
+) -> None:
     assert local.cluster is not None
     async with following(local_kube, namespace) as follow:
         await local.cluster.stop()
@@ -295,7 +295,7 @@ def break_something(local: Server, draw: random.Random) -> None:
 async def test_silence_alone_is_no_news(
     local: Server, local_kube: Kube, namespace: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A server that sends no bookmarks: the watch begins anew, and the log does not speak of a broken network."""
+    """A server that sends no bookmarks: the watch restarts, and the log does not speak of a broken network."""
     async with following(local_kube, namespace, timing=replace(BRISK, idle=0.2)) as follow:
         await until(lambda: follow.informer.watches > 3)
         await write(local_kube, namespace, "a")

@@ -1,4 +1,4 @@
-"""Who asks for a login is what a real API server says, whatever the asker says; and only its yes lets anybody in.
+"""A real API server identifies and authorizes the requester of a login, whatever the request claims.
 
 The operator's part runs with the rights that the manifests give it.
 """
@@ -58,7 +58,7 @@ class People:
         return f"system:serviceaccount:{self.namespace}:{name}"
 
     async def asked(self, cluster: str = "shop") -> dict[str, PendingLogin]:
-        """What the operator sees, by the name of the request."""
+        """The operator's view of each request, by name."""
         caches = Caches("cluster-name", (POSTGRESQLS, LOGIN_REQUESTS))
         caches.fill(LOGIN_REQUESTS, await self.operator.list(LOGIN_REQUESTS))
         seen = await pending_logins(self.operator, caches, Key(self.namespace, cluster))
@@ -135,7 +135,7 @@ async def create(kube: Kube, request: dict[str, Any]) -> str:
     return str(request["metadata"]["name"])
 
 
-async def test_nobody_asks_in_the_name_of_another(people: People) -> None:
+async def test_no_user_asks_in_the_name_of_another(people: People) -> None:
     ann = people.user("ann")
     claims = {"username": ann, "uid": "1", "groups": ["system:masters"], "extra": {"a": ["b"]}}
     forged = await create(people.eve, wish(people.namespace, "forged", **claims))
@@ -152,7 +152,7 @@ async def test_nobody_asks_in_the_name_of_another(people: People) -> None:
     assert asked[honest].verifier.reveal() == VERIFIER
 
 
-async def test_nobody_changes_the_request_of_another(people: People) -> None:
+async def test_no_user_changes_the_request_of_another(people: People) -> None:
     name = await create(people.ann, wish(people.namespace, "ann"))
     other = wish(people.namespace, "ann", "elsewhere")["spec"]
     with pytest.raises(Forbidden):

@@ -1,4 +1,4 @@
-"""A kind that may not be listed or watched: nobody waits for it, and its objects are asked for at each look."""
+"""A kind that may not be listed or watched: it blocks nothing, and its objects are fetched each time."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from kube.conftest import Server, new_namespace, somebody_patches, until
+from kube.conftest import Server, new_namespace, patch_externally, until
 from kube.following import BRISK, caches_of, following
 from kube.manifests import config_map
 from pgherd.act import objects
@@ -57,7 +57,7 @@ async def looked(caches: Caches, kube: Kube, namespace: str) -> tuple[set[str], 
 @pytest.mark.parametrize(
     ("refused", "names", "gap"),
     [
-        (("watch",), {f"{CLUSTER}-config", "named-by-nobody"}, False),
+        (("watch",), {f"{CLUSTER}-config", "never-referenced"}, False),
         (("list", "watch"), {f"{CLUSTER}-config"}, False),
         (("list", "watch", "get"), set(), True),
     ],
@@ -68,7 +68,7 @@ async def test_what_is_not_followed_is_asked_for(
 ) -> None:
     namespace = await new_namespace(local_kube)
     await child(local_kube, namespace, f"{CLUSTER}-config")
-    await child(local_kube, namespace, "named-by-nobody")
+    await child(local_kube, namespace, "never-referenced")
     await child(local_kube, namespace, f"{CLUSTER}-leader", cluster="acid-b")
     refuse(local, *refused)
     async with caches_of(local_kube, Scope((namespace,), (CONFIG_MAPS,))) as (caches, _):
@@ -119,7 +119,7 @@ async def test_all_missing_rights_are_in_one_line(
         await caches.synced()
         await until(lambda: any("may not list" in message for message in caplog.messages))
     (line,) = [message for message in caplog.messages if "403" in message or "may not list" in message]
-    assert "configmaps, secrets: these objects are fetched for every reconcile" in line
+    assert "configmaps, secrets: these objects are fetched forevery reconcile" in line
 
 
 async def test_a_right_that_is_given_later_is_taken(
@@ -134,7 +134,7 @@ async def test_a_right_that_is_given_later_is_taken(
         lists = follow.informer.lists
         assert lists == 3, "a server that has just started gets three tries"
         await until(lambda: follow.informer.lists > lists + 2)
-        assert len([one for one in caplog.messages if "fetched for every reconcile" in one]) == 1, "it is said once"
+        assert len([one for one in caplog.messages if "fetched forevery reconcile" in one]) == 1, "it is said once"
         local.faults.clear()
         await until(lambda: follow.informer.refusal is None)
         assert follow.names == {"a"}
@@ -154,7 +154,7 @@ def definition() -> dict[str, Any]:
 
 
 async def test_a_definition_that_is_installed_later(local_kube: Kube) -> None:
-    """Until then nobody waits for it."""
+    """Until then it blocks nothing."""
     changes: list[Change] = []
     informer = Informer(local_kube, Store(EVENT_STREAMS, "cluster-name"), Selection(), changes.append, BRISK)
     task = asyncio.create_task(follow(local_kube, informer, pause=0.02))
@@ -169,8 +169,8 @@ async def test_a_definition_that_is_installed_later(local_kube: Kube) -> None:
         await asyncio.wait((task,))
 
 
-async def test_a_budget_that_may_not_be_patched_is_made_anew(local: Server, local_kube: Kube) -> None:
-    """And then left alone: it is as wanted until somebody writes to it, or something else is wanted."""
+async def test_a_budget_that_may_not_be_patched_is_recreated(local: Server, local_kube: Kube) -> None:
+    """And then left alone: it is current until it is edited or the desired state changes."""
     namespace = await new_namespace(local_kube)
     local.faults.add("status", verb="patch", resource="poddisruptionbudgets.policy", code=403, times=0)
     first, second = (budget(namespace, available) for available in (0, 1))
@@ -181,7 +181,7 @@ async def test_a_budget_that_may_not_be_patched_is_made_anew(local: Server, loca
         live = await local_kube.get(DISRUPTION_BUDGETS.of(manifest))
         assert difference(live, manifest) == ""
     local.faults.clear()
-    await somebody_patches(local_kube, DISRUPTION_BUDGETS.of(second), {"spec": {"minAvailable": 7}})
+    await patch_externally(local_kube, DISRUPTION_BUDGETS.of(second), {"spec": {"minAvailable": 7}})
     assert difference(await local_kube.get(DISRUPTION_BUDGETS.of(second)), second)
 
 

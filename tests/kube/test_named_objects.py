@@ -1,4 +1,4 @@
-"""What the configuration names is read by name, remembered for a while, and of environment Secrets only the keys."""
+"""Objects that the configuration names are fetched and cached. For environment Secrets, only keys are kept."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def make_config_map(kube: Kube, namespace: str, name: str, **data: str) ->
 
 @pytest.fixture
 async def calls(local_kube: Kube, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """What was asked of the server."""
+    """Requests sent to the server."""
     asked: list[str] = []
     fetch = local_kube.connection.fetch
 

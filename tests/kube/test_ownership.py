@@ -1,4 +1,4 @@
-"""Fingerprints against real field managers: is an object as we applied it, and does anybody's edit show?"""
+"""Fingerprints against real field managers: is an object as we applied it, and does an external edit show?"""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kube.conftest import new_namespace, somebody_patches
+from kube.conftest import new_namespace, patch_externally
 from kube.manifests import Manifest, config_map, every_kind, service, stateful_set
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.metadata import Metadata
@@ -48,21 +48,21 @@ EDITS: list[tuple[str, Any]] = [
 
 
 @pytest.mark.parametrize("edit", [edit for _, edit in EDITS], ids=[name for name, _ in EDITS])
-async def test_an_edit_by_somebody_else_shows_and_is_mended(kube: Kube, edit: Any) -> None:
+async def test_an_edit_by_another_client_shows_and_is_repaired(kube: Kube, edit: Any) -> None:
     """Nothing is remembered between the two looks, so this is also the edit made while the operator was down."""
     namespace = await new_namespace(kube)
     manifest = stateful_set("c", namespace)
     ref = STATEFUL_SETS.of(manifest)
     await kube.apply(STATEFUL_SETS, manifest)
-    await somebody_patches(kube, ref, edit)
+    await patch_externally(kube, ref, edit)
     assert not current((await kube.get(ref)).metadata, manifest)
-    mended = await kube.apply(STATEFUL_SETS, manifest)
-    assert current(mended.metadata, manifest)
-    assert mended.spec.replicas == 2
-    assert mended.metadata.labels["cluster-name"] == "c"
+    repaired = await kube.apply(STATEFUL_SETS, manifest)
+    assert current(repaired.metadata, manifest)
+    assert repaired.spec.replicas == 2
+    assert repaired.metadata.labels["cluster-name"] == "c"
 
 
-async def test_a_fresh_start_writes_nothing_but_mends_what_was_edited_meanwhile(kube: Kube) -> None:
+async def test_a_fresh_start_writes_nothing_but_repairs_what_was_edited_meanwhile(kube: Kube) -> None:
     """A new process knows only its caches: with nothing to do it writes nothing, and one edit makes one write."""
     namespace = await new_namespace(kube)
     manifests = every_kind(namespace)
@@ -74,21 +74,21 @@ async def test_a_fresh_start_writes_nothing_but_mends_what_was_edited_meanwhile(
         caches = Caches(resources=resources)
         following = asyncio.create_task(caches.run(kube, lambda change: None, Scope((namespace,), resources)))
         await caches.synced()
-        mended = []
+        repaired = []
         for manifest in manifests:
             resource = resource_of(manifest["kind"])
             live = caches.get(resource, namespace, manifest["metadata"]["name"])
             if live is None or not current(live.metadata, manifest):
                 await kube.apply(resource, manifest)
-                mended.append(f"{manifest['kind']}/{manifest['metadata']['name']}")
+                repaired.append(f"{manifest['kind']}/{manifest['metadata']['name']}")
         following.cancel()
         await asyncio.wait((following,))
-        return mended
+        return repaired
 
     before = {key: count for key, count in kube.connection.counts.items() if key[0] != "GET"}
     assert await resync() == []
     assert {key: count for key, count in kube.connection.counts.items() if key[0] != "GET"} == before
-    await somebody_patches(kube, STATEFUL_SETS.at(namespace, "c"), {"spec": {"replicas": 5}})
+    await patch_externally(kube, STATEFUL_SETS.at(namespace, "c"), {"spec": {"replicas": 5}})
     await kube.delete(SERVICES.at(namespace, "c-repl"))
     assert await resync() == ["StatefulSet/c", "Service/c-repl"]
     assert await resync() == []
@@ -99,7 +99,7 @@ async def test_an_edited_list_item_shows(kube: Kube) -> None:
     manifest = service("c", namespace)
     await kube.apply(SERVICES, manifest)
     ports = [{"name": "postgresql", "port": 5432, "targetPort": 9999}]
-    await somebody_patches(kube, SERVICES.of(manifest), {"spec": {"ports": ports}})
+    await patch_externally(kube, SERVICES.of(manifest), {"spec": {"ports": ports}})
     assert not current((await kube.get(SERVICES.of(manifest))).metadata, manifest)
 
 
@@ -115,13 +115,13 @@ async def test_an_addition_beside_our_fields_is_theirs(kube: Kube, addition: Any
     namespace = await new_namespace(kube)
     manifest = config_map("m", namespace, a="1")
     await kube.apply(CONFIG_MAPS, manifest)
-    await somebody_patches(kube, CONFIG_MAPS.of(manifest), addition)
+    await patch_externally(kube, CONFIG_MAPS.of(manifest), addition)
     read = await kube.get(CONFIG_MAPS.of(manifest))
     assert current(read.metadata, manifest)
     assert read.metadata.updated_by == ("kubectl-edit",)
 
 
-async def test_an_object_that_somebody_else_made_is_not_current_before_our_first_apply(kube: Kube) -> None:
+async def test_an_object_that_another_client_created_is_not_current_before_our_first_apply(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = config_map("m", namespace, a="1")
     body, theirs = decoding.plain(fingerprint.stamped(manifest)), {"fieldManager": "kubectl-create"}
@@ -131,9 +131,9 @@ async def test_an_object_that_somebody_else_made_is_not_current_before_our_first
     assert current((await kube.apply(CONFIG_MAPS, manifest)).metadata, manifest)
 
 
-async def test_writing_the_same_value_by_somebody_else_is_no_edit(kube: Kube) -> None:
+async def test_writing_the_same_value_by_another_client_is_no_edit(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = config_map("m", namespace, a="1")
     await kube.apply(CONFIG_MAPS, manifest)
-    await somebody_patches(kube, CONFIG_MAPS.of(manifest), {"data": {"a": "1"}})
+    await patch_externally(kube, CONFIG_MAPS.of(manifest), {"data": {"a": "1"}})
     assert current((await kube.get(CONFIG_MAPS.of(manifest))).metadata, manifest)

@@ -67,7 +67,7 @@ async def test_it_reads_what_the_whole_client_reads(local: Server, tmp_path: Pat
     [
         lambda _, user: user.update({"exec": {"command": "aws"}}),
         lambda _, user: user.update({"auth-provider": {"name": "oidc"}}),
-        lambda _, user: user.update({"as": "somebody"}),
+        lambda _, user: user.update({"as": "another-user"}),
         lambda cluster, _: cluster.update({"proxy-url": "http://127.0.0.1:9"}),
         lambda cluster, _: cluster.update({"tls-server-name": "kubernetes"}),
         lambda cluster, _: cluster.update({"insecure-skip-tls-verify": True}),
@@ -91,12 +91,12 @@ def test_a_proxy_a_second_file_or_a_wrong_context_is_too(
 
 
 async def test_a_wrong_token_is_refused_and_not_shown(local: Server, tmp_path: Path) -> None:
-    path = changed(local, tmp_path / "wrong", lambda _, user: user.update(token="nobody-knows"))
-    assert "nobody-knows" not in repr(plain_access(path, None))
+    path = changed(local, tmp_path / "wrong", lambda _, user: user.update(token="unknown-token"))
+    assert "unknown-token" not in repr(plain_access(path, None))
     async with reader(path, None) as (light, _):
         with pytest.raises(Forbidden) as caught:
             await light.list(NAMESPACES)
-    assert "nobody-knows" not in str(caught.value)
+    assert "unknown-token" not in str(caught.value)
 
 
 def make_certificate(folder: Path) -> None:

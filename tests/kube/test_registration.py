@@ -77,7 +77,7 @@ async def test_an_older_one_is_brought_up_to_date(kube: Kube, definition: dict[s
     assert found["metadata"]["annotations"][fingerprint.APPLIED] == fingerprint.intent(released(definition))
 
 
-async def test_one_that_nobody_marked_is_brought_up_to_date(kube: Kube, definition: dict[str, Any]) -> None:
+async def test_an_unmarked_one_is_brought_up_to_date(kube: Kube, definition: dict[str, Any]) -> None:
     """As Helm and kubectl make it from a chart or a file."""
     await kube.create(CUSTOM_RESOURCE_DEFINITIONS, definition)
     await register(kube, [definition])

@@ -1,4 +1,4 @@
-"""What is written into the status and said in events, and that nothing is when nothing new is to say."""
+"""Status updates and events, which are written only when something has changed."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ ONE_AT_A_TIME = configuration(max_updating_clusters=1)
 
 
 async def running(kube: Kube, name: str, namespace: str) -> PostgresqlResource:
-    """A cluster that nobody is changing."""
+    """A cluster without pending changes."""
     await kube.create(POSTGRESQLS, postgresql(name, namespace))
     status = {"status": {"PostgresClusterStatus": "Running"}}
     return await kube.patch(POSTGRESQLS.at(namespace, name), status, subresource="status")

@@ -1,4 +1,4 @@
-"""What a step that fails keeps from being done."""
+"""Steps that are skipped after a step fails."""
 
 from __future__ import annotations
 

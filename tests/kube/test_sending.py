@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from kube.conftest import Server, new_namespace, serve_postgresqls, somebody_patches
+from kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
 from kubectl import Kubectl, kubectl_path
 from pgherd.client.manifests.apply import as_written, send
 from pgherd.client.manifests.field_owners import CONSOLE
@@ -80,16 +80,16 @@ async def test_what_is_removed_from_the_file_of_kubectl_goes(
     wanted = edited(former)
     file.write_text(yaml.safe_dump(former))
     await asyncio.to_thread(kubectl, *command, "-f", str(file))
-    await somebody_patches(kube, WHOLE.of(former), {"spec": {"users": {"guest": []}}})
+    await patch_externally(kube, WHOLE.of(former), {"spec": {"users": {"guest": []}}})
 
-    foretold = await send(kube, wanted, dry_run=True)
+    predicted = await send(kube, wanted, dry_run=True)
     before = await kube.get(WHOLE.of(former))
     assert content(before)["spec"]["users"].keys() == {"app", "admin", "guest"}, "a dry run changes nothing"
     after = await send(kube, wanted)
     assert after["spec"]["users"] == {"app": [], "guest": []}, "what a single edit added was in no file"
-    del after["spec"]["users"]["guest"], foretold["spec"]["users"]["guest"]
+    del after["spec"]["users"]["guest"], predicted["spec"]["users"]["guest"]
     assert content(after) == content(wanted)
-    assert content(foretold) == content(after)
+    assert content(predicted) == content(after)
     again = await send(kube, wanted)
     assert differences("postgresql", await kube.get(WHOLE.of(former)), again) == []
 
@@ -127,8 +127,8 @@ async def test_a_synchronized_object_is_changed_only_on_request(
         assert "spec.users.admin: - " in str(refusal.value)
     await send(kube, as_written(former))
 
-    foretold = await send(kube, wanted, force_conflicts=True, dry_run=True)
-    assert content(foretold) == content(wanted)
+    predicted = await send(kube, wanted, force_conflicts=True, dry_run=True)
+    assert content(predicted) == content(wanted)
     assert content(await kube.get(WHOLE.of(former))) == content(former)
     assert content(await send(kube, wanted, force_conflicts=True)) == content(wanted)
 

@@ -106,7 +106,7 @@ MEMBER = {"role": "replica", "state": "running", "xlog_location": 1, "conn_url":
         ({"config": "{}"}, True),
     ],
 )
-def test_patronis_heartbeat_wakes_nobody_but_a_new_leader_does(
+def test_patronis_heartbeat_triggers_nothing_but_a_new_leader_does(
     resource: Resource[Any], change: dict[str, str], matters: bool
 ) -> None:
     assert told(resource, {"annotations": LEADER}, {"annotations": LEADER | change}) is matters
@@ -121,7 +121,7 @@ def test_patronis_heartbeat_wakes_nobody_but_a_new_leader_does(
         ({"pending_restart": True}, True),
     ],
 )
-def test_the_position_of_a_member_wakes_nobody(change: dict[str, Any], matters: bool) -> None:
+def test_the_position_of_a_member_triggers_nothing(change: dict[str, Any], matters: bool) -> None:
     before, after = ({"annotations": {"status": json.dumps(status)}} for status in (MEMBER, MEMBER | change))
     assert told(PODS, before, after) is matters
 

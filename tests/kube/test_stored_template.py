@@ -1,4 +1,4 @@
-"""What an API server adds to a pod template is no change of it."""
+"""Defaults that the API server adds to a pod template do not count as changes."""
 
 from __future__ import annotations
 

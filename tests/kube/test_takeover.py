@@ -1,4 +1,4 @@
-"""A cluster of the reference operator becomes ours and nobody notices.
+"""A cluster of the Zalando operator is adopted without disruption.
 
 The objects are those of the specification's worked examples, written as the reference writes them: created, by plain
 update, under its manager's name. The API server adds what it adds. Then the operator looks, plans and acts.
@@ -141,7 +141,7 @@ async def cluster_of_the_reference(kube: Kube, http: aiohttp.ClientSession, exam
 
 
 async def surroundings(kube: Kube, example: str, namespace: str) -> None:
-    """What is there before: account and binding of the pods, and what the configuration of B names."""
+    """Prerequisites: account and binding of the pods, and what the configuration of B names."""
     place = {"namespace": namespace}
     await as_reference(
         kube, {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "postgres-pod", **place}}
@@ -186,7 +186,7 @@ def told(ahead: PlannedPass) -> list[tuple[str, str]]:
 
 
 def untouched(before: dict[str, Any], after: dict[str, Any]) -> None:
-    """No pod was made anew, ended or changed but in its annotations."""
+    """No pod was recreated, ended or changed but in its annotations."""
     assert before.keys() == after.keys()
     for name, pod in before.items():
         same = after[name]
@@ -260,7 +260,7 @@ async def test_what_needs_new_pods_is_flagged_before_it_is_written(kube: Kube, h
     untouched(adopted.before, await adopted.pods())
 
 
-async def test_a_field_that_is_not_wanted_any_more_goes(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_a_field_that_is_no_longer_desired_is_removed(kube: Kube, http: aiohttp.ClientSession) -> None:
     adopted = await cluster_of_the_reference(kube, http, "a")
     annotations = {"metadata": {"annotations": {"former": "x"}}}
     await merge(kube, resource_of("Service"), (adopted.key.namespace, "acid-demo-repl"), annotations)
@@ -283,7 +283,7 @@ async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: ai
     assert job["spec"]["schedule"] == "7 7 * * *"
 
 
-async def test_pods_that_the_reference_made_anew_meanwhile_stay(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_pods_that_the_reference_recreated_meanwhile_stay(kube: Kube, http: aiohttp.ClientSession) -> None:
     """There, back, and there again. The reference leaves our annotations in the template that it changes, and its new
     pods have them, too: the digest of an earlier template.
     """

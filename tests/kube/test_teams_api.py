@@ -1,4 +1,4 @@
-"""The Teams API over HTTP: who is in a team, and what nobody believes at once."""
+"""The Teams API over HTTP: team members, and responses that need confirmation."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ async def make_token(kube: Kube, namespace: str, data: dict[str, str]) -> None:
 
 @pytest.fixture
 def hurry(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Every look asks anew, and the second one agrees."""
+    """Every observation asks again, and the second one agrees."""
     monkeypatch.setattr(teams, "BELIEVED", 0.001)
     monkeypatch.setattr(teams, "RETRY", 0.0)
 
@@ -137,14 +137,14 @@ async def test_a_failure_keeps_the_members_of_before(
     assert TOKEN not in doubt
 
 
-async def test_an_empty_answer_is_a_doubt_for_ever(api: TeamsApi, asker: Asker, hurry: None) -> None:
+async def test_an_empty_answer_is_a_doubt_forever(api: TeamsApi, asker: Asker, hurry: None) -> None:
     api.answers["acid"] = (200, '{"member": []}')
     for _ in range(3):
         assert await asker.members() == ({"acid": ()}, "the Teams API names no member of team acid")
         await asyncio.sleep(0.01)
 
 
-async def test_a_server_that_does_not_answer_holds_nobody_up(
+async def test_a_server_that_does_not_answer_blocks_nothing(
     api: TeamsApi, asker: Asker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(teams, "LIMITS", aiohttp.ClientTimeout(total=0.2))

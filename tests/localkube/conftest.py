@@ -1,4 +1,4 @@
-"""What the tests of the API server share."""
+"""Shared fixtures for the API server tests."""
 
 from __future__ import annotations
 

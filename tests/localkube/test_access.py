@@ -1,4 +1,4 @@
-"""Who gets in, and what is refused outright."""
+"""Authentication, and requests that are always rejected."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ async def test_without_a_token_the_same_user_gets_in(cluster: Cluster) -> None:
     assert await status(cluster, "/api/v1/pods") == 200
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can switch users")
 async def test_without_a_token_another_user_does_not(cluster: Cluster) -> None:
     program = (
         "import os, sys, socket; os.setgid(65534); os.setuid(65534); s = socket.socket()\n"

@@ -22,7 +22,7 @@ from kubeservers import Answer, KubeServer
 
 ANSWERS = Path(__file__).parent / "answers"
 LEFT_OUT = {"qosClass", "tolerations", "preemptionPolicy"}
-"""What localkube does not make up."""
+"""Fields that localkube does not generate."""
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z")
 
 
@@ -113,6 +113,6 @@ def test_answers(kube: KubeServer, namespace: str, crd: dict[str, str], scenario
         ANSWERS.mkdir(exist_ok=True)
         file.write_text(json.dumps(found, indent=1) + "\n")
     wanted = json.loads(file.read_text())
-    assert [a["call"] for a in found] == [a["call"] for a in wanted], "the scenario changed: write its answers anew"
+    assert [a["call"] for a in found] == [a["call"] for a in wanted], "the scenario changed: write its answers again"
     for mine, real in zip(found, wanted, strict=True):
         assert mine == real, mine["call"]

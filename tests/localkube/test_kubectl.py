@@ -1,4 +1,4 @@
-"""kubectl 1.34, a judge that nobody here wrote, on localkube and on a real API server."""
+"""kubectl 1.34, as an independent check, on localkube and on a real API server."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_apply_three_ways(kubectl: Kubectl) -> None:
     assert "configured" in kubectl("apply", "-f", "-", stdin=text.replace("registry/x:1", "registry/x:2"))
     container = json.loads(kubectl("get", "sts", "web", "-o", "json"))["spec"]["template"]["spec"]["containers"][0]
     assert container["image"] == "registry/x:2"
-    assert {e["name"] for e in container["env"]} == {"A", "B"}, "what somebody else added stays"
+    assert {e["name"] for e in container["env"]} == {"A", "B"}, "what another client added stays"
     without = yaml.safe_dump(
         json.loads(json.dumps(STATEFUL_SET).replace('"env": [{"name": "A", "value": "1"}]', '"env": []'))
     )

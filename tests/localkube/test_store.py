@@ -1,4 +1,4 @@
-"""What is written stays written, revisions only grow, and forgotten history is said to be forgotten."""
+"""Writes are durable, revisions only grow, and expired history is reported."""
 
 from __future__ import annotations
 

@@ -194,7 +194,7 @@ async def test_a_port_of_a_pod(cluster: Cluster, tmp_path: Path) -> None:
 
 
 async def through(kube: Kube, port: int, data: bytes) -> bytes:
-    """What a client of ``pgherd connect`` gets for its data."""
+    """Send data as a client of ``pgherd connect`` and return the response."""
     failures: list[Exception] = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

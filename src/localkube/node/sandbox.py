@@ -3,7 +3,7 @@
 Every program has a shim for a parent, which outlives localkube and writes its own pid and, at the end, the exit code:
 
 * where the kernel allows it, ``sh`` above ``unshare --pid --mount-proc``: the program is process 1 of a PID namespace,
-  and the kernel kills all the rest when it ends, also while localkube is away. (The private mount namespace that comes
+  and the kernel kills all the rest when it ends, also while localkube is down. (The private mount namespace that comes
   with it holds one thing, the /proc by which Patroni recognises its postmaster; no other mount is made.)
 * elsewhere ``reaper.py``, a child subreaper that kills what is left.
 

@@ -94,7 +94,7 @@ async def test_selected_pods() -> None:
         )
         await reach(address, "b")
         machine.api.delete("pods", "default", "b")
-        await machine.until("nobody is left", lambda: not ready_ips(machine, "db"))
+        await machine.until("no address is left", lambda: not ready_ips(machine, "db"))
         await reach(address, "")
 
 

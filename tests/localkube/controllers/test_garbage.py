@@ -36,12 +36,12 @@ async def test_background() -> None:
         config(machine, "grandchild", child)
         config(machine, "shared", one, two)
         machine.api.delete("configmaps", "default", "one")
-        await machine.until("what nobody owns is gone", lambda: names(machine) == {"two", "shared"})
+        await machine.until("the ownerless object is deleted", lambda: names(machine) == {"two", "shared"})
         machine.api.delete("configmaps", "default", "two")
         await machine.until("all is gone", lambda: not names(machine))
 
 
-async def test_a_dependent_of_nobody() -> None:
+async def test_a_dependent_of_a_missing_owner() -> None:
     async with local_machine() as machine:
         ghost = {"metadata": {"name": "ghost", "uid": "no-such-uid"}}
         config(machine, "child", ghost)

@@ -130,7 +130,7 @@ def all_ready(place: Place) -> None:
 
 
 def images(place: Place) -> list[str]:
-    """Of the pods, sorted; an image marks the template that a pod was made from."""
+    """The pods' images, sorted; an image marks the template that a pod was made from."""
     return sorted(pod["spec"]["containers"][0]["image"] for pod in place.pods())
 
 
@@ -161,7 +161,7 @@ def test_a_deployment_says_how_many_pods_serve(place: Place) -> None:
     place.tell(place.pods()[0], {"conditions": [{"type": "Ready", "status": "False"}]})
     place.tell(place.pods()[1], {"conditions": [{"type": "Ready", "status": "False"}]})
     serving["Available"] = "False MinimumReplicasUnavailable"
-    eventually(lambda: conditions(place) == serving, "it is not available any more")
+    eventually(lambda: conditions(place) == serving, "it is no longer available")
 
 
 def test_a_rollout_that_does_not_get_on_is_late(place: Place) -> None:
@@ -210,7 +210,7 @@ def test_a_pod_counts_after_it_has_been_ready_for_a_while(place: Place) -> None:
     assert images(place) == ["i", "i", "new"], "no old one goes before it is available"
 
 
-def test_recreate_ends_all_before_it_begins_anew(place: Place) -> None:
+def test_recreate_deletes_all_old_pods_first(place: Place) -> None:
     make_deployment(place, strategy={"type": "Recreate"})
     before = {pod["metadata"]["uid"] for pod in place.pods()}
     all_ready(place)
@@ -253,7 +253,7 @@ def test_a_job_ends_with_its_pod_and_goes_after_its_time(place: Place) -> None:
     eventually(lambda: not place.get("jobs")["items"] and not place.pods(), "job and pod have gone")
 
 
-def test_a_failed_pod_is_made_anew_until_the_limit(place: Place) -> None:
+def test_a_failed_pod_is_recreated_until_the_limit(place: Place) -> None:
     make_job(place, backoffLimit=1)
     place.end(place.pods()[0], "Failed", ago=8)
     # 10 s after the end of the first.

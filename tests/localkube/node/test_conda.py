@@ -17,7 +17,7 @@ PUBLIC = "https://conda.anaconda.org/conda-forge"
 
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Of a person who has configured nothing."""
+    """The environment of a user who has configured nothing."""
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in ("CONDA_CHANNEL_ALIAS", "CONDARC", "MAMBARC"):
         monkeypatch.delenv(name, raising=False)
@@ -33,7 +33,7 @@ def patchelf() -> conda.Program:
 
 
 def test_programs_know_where_they_are() -> None:
-    """What they were built for is replaced: a path that ends a text, and several within one."""
+    """The build prefix is replaced: a path that ends a text, and several within one."""
     place = binaries(18)
     if not place.name.startswith("18.") or "-" not in place.name:
         pytest.skip("conda-forge has nothing for this kind of machine")

@@ -1,4 +1,4 @@
-"""Everything must also work without root: the pod tests once more, as nobody."""
+"""Everything must also work without root: the pod tests once more, unprivileged."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from localkube.node.sandbox import SandboxError, probe
 
 SELECTION = "test_environment or test_the_end_of_a_pod or test_exec or takes_over or test_volumes"
-NOBODY = 65534
+UNPRIVILEGED_UID = 65534
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="these tests run as an ordinary user already")

@@ -53,7 +53,7 @@ def test_images_are_found_by_repository_whatever_the_tag() -> None:
     assert "reg:5000/pg/x, y:1" in images.refusal("z")
 
 
-def test_where_no_pooler_can_be_had_the_cure_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unavailable_pooler_is_reported_with_the_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if shutil.which("pgbouncer", path="/usr/sbin:/usr/bin:/usr/local/bin"):
         pytest.skip("this machine has a PgBouncer")
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -107,7 +107,7 @@ def test_postgresql_once_for_all_who_ask(major: int) -> None:
     assert (place / "bin/pg_rewind").exists()
 
 
-def test_a_postgresql_that_nobody_has() -> None:
+def test_an_unavailable_postgresql_version() -> None:
     with pytest.raises(PackageError, match="14, 15, 16, 17, 18"):
         packages.ensure_postgresql(9, Path("/nowhere"))
 

@@ -461,7 +461,7 @@ async def test_sessions_go_on_while_their_pod_is_not_ready() -> None:
                 return False
             return True
 
-        await machine.until("nobody gets in", is_refused)
+        await machine.until("connections are refused", is_refused)
         writer.write(b"more")
         assert await reader.read(4) == b"more"
         writer.close()
@@ -514,7 +514,7 @@ async def test_a_restart_of_localkube_rewrites_nothing() -> None:
             return {f"{kind} {meta.get('namespace')}/{meta['name']}": meta["resourceVersion"] for kind, meta in objects}
 
         async def quiet() -> dict[str, str]:
-            """What it is once nothing has changed for two probes' time."""
+            """The value once nothing has changed for two probes' time."""
             while True:
                 now = versions()
                 await asyncio.sleep(2)

@@ -58,7 +58,7 @@ class Running:
         return json.loads(self.kubectl("get", "pod", "p", "-o", "json"))
 
     def pid(self) -> int:
-        """Of the pod's shim."""
+        """PID of the pod's shim."""
         (file,) = (self.home / "pods").glob("*/.state/*.pid")
         return int(file.read_text())
 
