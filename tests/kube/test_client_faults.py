@@ -53,7 +53,7 @@ async def test_a_write_without_an_answer_may_or_may_not_have_happened(
     assert again.metadata.name == "m"
 
 
-async def test_retry_after_is_kept_foreverybody(local: Server, local_kube: Kube) -> None:
+async def test_retry_after_is_kept_for_everybody(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", verb="get", resource=RESOURCE, code=429, retry_after=1)
     with pytest.raises(Overloaded) as caught:

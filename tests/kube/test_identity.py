@@ -106,7 +106,7 @@ async def test_a_secret_elsewhere_belongs_to_the_cluster_that_was_first(kube: Ku
         )
 
     await create_secret(kube, wanted("one/acid-demo", "MQ=="))
-    with pytest.raises(Conflict, match="belongs to cluster one/acid-demo; name the role otherwise") as refused:
+    with pytest.raises(Conflict, match="belongs to cluster one/acid-demo; rename the role") as refused:
         await create_secret(kube, wanted("two/acid-demo", "Mg=="))
     assert refused.value.reason == "ForeignObject"
     live = await kube.get(SECRETS.at(namespace, "shop.reader.acid-demo"))

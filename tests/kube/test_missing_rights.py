@@ -119,7 +119,7 @@ async def test_all_missing_rights_are_in_one_line(
         await caches.synced()
         await until(lambda: any("may not list" in message for message in caplog.messages))
     (line,) = [message for message in caplog.messages if "403" in message or "may not list" in message]
-    assert "configmaps, secrets: these objects are fetched forevery reconcile" in line
+    assert "configmaps, secrets: these objects are fetched for every reconcile" in line
 
 
 async def test_a_right_that_is_given_later_is_taken(
@@ -134,7 +134,7 @@ async def test_a_right_that_is_given_later_is_taken(
         lists = follow.informer.lists
         assert lists == 3, "a server that has just started gets three tries"
         await until(lambda: follow.informer.lists > lists + 2)
-        assert len([one for one in caplog.messages if "fetched forevery reconcile" in one]) == 1, "it is said once"
+        assert len([one for one in caplog.messages if "fetched for every reconcile" in one]) == 1, "it is said once"
         local.faults.clear()
         await until(lambda: follow.informer.refusal is None)
         assert follow.names == {"a"}

@@ -144,5 +144,5 @@ async def test_certificates_count_and_a_cut_answer_is_none(local: Server, tmp_pa
             if whole:
                 assert await light.server_version() == "v1.37"
                 return
-            with pytest.raises(Unreachable, match="cut"):
+            with pytest.raises(Unreachable, match="truncated"):
                 await light.server_version()
