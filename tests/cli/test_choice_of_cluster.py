@@ -51,7 +51,7 @@ def test_roots_home_is_where_others_may_enter(tmp_path: Path, monkeypatch: pytes
     assert default_home() == Path("/var/lib/pgherd")
     former = Home(tmp_path / ".local/share/pgherd")
     former.prepare(former.choose(None))
-    assert default_home() == former.folder
+    assert default_home() == former.directory
 
 
 def test_a_home_keeps_its_addresses(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ async def clusters(server: Server) -> None:
 async def begun(server: Server, said: asyncio.StreamReader, words: str) -> bytes:
     """Wait until there is something to interrupt; what the command has said until then."""
     if words.startswith("restart"):
-        return await said.readuntil(b"asks the operator for it\n")
+        return await said.readuntil(b" created\n")
     while "standby" not in (await server.kube.get(POSTGRESQLS.whole().at("default", "acid-a")))["spec"]:  # noqa: ASYNC110
         await asyncio.sleep(0.1)
     return b""

@@ -50,5 +50,6 @@ async def test_each_object_of_a_new_cluster_is_one_request(platform: Stage, monk
     await run.operate(run.settled)
     requests.pop("GET CustomResourceDefinition", None)
     assert requests.pop("PATCH status") <= 4
-    assert requests.pop("POST Event", 0) <= 4
+    # At most one for each Secret, Service, budget and StatefulSet. Only those of the same second are merged.
+    assert requests.pop("POST Event", 0) <= 3 + 2 + 2 + 1
     assert requests == REQUESTS

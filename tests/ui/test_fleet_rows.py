@@ -57,8 +57,8 @@ def test_one_cause_is_one_line_and_what_pgherd_does_itself_stands_apart() -> Non
     ]
     assert summaries(ROWS, needing=False) == [
         "1 degraded: limps-1 does not follow",
-        "1 changing: not yet reconciled by an operator",
         "1 changing: nobody takes writes",
+        "1 changing: not yet reconciled by an operator",
     ]
 
 

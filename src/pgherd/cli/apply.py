@@ -21,7 +21,7 @@ from pgherd.client.manifests.apply import as_written, present_version, send
 from pgherd.client.manifests.files import files_of, objects
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
-from pgherd.client.operations.requests import open_window_annotation
+from pgherd.client.operations.windows import open_window_annotation
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, PgherdError

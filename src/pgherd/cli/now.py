@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import say
 from pgherd.cli.plan import PlanOptions, show_one
-from pgherd.client.operations.requests import open_window
+from pgherd.client.operations.windows import open_window
 from pgherd.client.views.overview import find
 
 

@@ -1,24 +1,19 @@
-"""Creates and follows ``PostgresOperation`` objects, and approves changes that wait for a maintenance window."""
+"""Creates and follows ``PostgresOperation`` objects."""
 
 from __future__ import annotations
 
 import secrets
 from collections.abc import AsyncIterator, Mapping
-from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
 
-from pgherd.api.windows import OPEN_UNTIL
-from pgherd.client.manifests.apply import change
-from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession, Session
 from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
 from pgherd.facts import decoding
 from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
-from pgherd.plan.windows import OPEN_FOR
+from pgherd.kube.resources import POSTGRES_OPERATIONS
 
 BEGINS_WITHIN = 600
 """Seconds after which a requested operation that has not started is abandoned."""
@@ -78,16 +73,3 @@ async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOper
         return []
     mine = [operation for operation in objects if operation.spec.cluster == cluster]
     return sorted(mine, key=lambda operation: operation.metadata.creation_timestamp or "", reverse=True)
-
-
-def open_window_annotation() -> dict[str, str]:
-    """The annotation that opens a maintenance window for one hour."""
-    return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
-
-
-async def open_window(session: Session, seen: Object) -> str:
-    """Open a maintenance window, if the manifest is still as it was ``seen``. Returns the window's end."""
-    annotation = open_window_annotation()
-    ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])
-    await change(session.kube, ref, {"metadata": {"annotations": annotation}}, seen)
-    return annotation[OPEN_UNTIL]

@@ -11,7 +11,7 @@ from pgherd.api.reference.fields import option_defaults
 from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
-from pgherd.client.operations.requests import open_window_annotation
+from pgherd.client.operations.windows import open_window_annotation
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster

@@ -8,7 +8,7 @@ from typing import Any
 
 from pgherd.client.manifests.apply import change
 from pgherd.client.operations import requests
-from pgherd.client.operations.requests import open_window
+from pgherd.client.operations.windows import open_window
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
