@@ -177,9 +177,9 @@ def _check_pod(obj: Object) -> Iterator[Cause]:
 
 def _check_workload(obj: Object) -> Iterator[Cause]:
     spec = obj["spec"]
-    template, wanted = spec["template"], spec["selector"].get("matchLabels") or {}
+    template, selector = spec["template"], spec["selector"].get("matchLabels") or {}
     labels = (template.get("metadata") or {}).get("labels") or {}
-    if not wanted or wanted.items() - labels.items():
+    if not selector or selector.items() - labels.items():
         yield Cause("spec.template.metadata.labels", "Invalid value: `selector` does not match template `labels`")
     claims = {(claim.get("metadata") or {}).get("name") for claim in spec.get("volumeClaimTemplates") or ()}
     yield from _check_pod_spec(template.get("spec") or {}, "spec.template.spec", claims)

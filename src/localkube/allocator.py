@@ -34,7 +34,7 @@ class Allocator:
                     port["nodePort"] = self._free_port()
 
     def _free_address(self, _: Object) -> str:
-        """Without a node that listens there: just an address that no other service has."""
+        """Return an address that no other Service has, for use without a node."""
         taken = {s.obj["spec"].get("clusterIP") for s in self.store.page("services", "")}
         return next(a for n in range(1, 65534) if (a := f"10.96.{n >> 8}.{n & 255}") not in taken)
 

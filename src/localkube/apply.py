@@ -296,7 +296,7 @@ def dotted(path: Path) -> str:
 
 
 def encode(managers: Managers) -> list[Object]:
-    """As ``metadata.managedFields``: applied first, then by time."""
+    """Return ``metadata.managedFields``: applied entries first, then by time."""
     entries = []
     for m, owned in sorted(managers.items(), key=lambda item: (item[0].operation, item[1].time, item[0])):
         entry = {

@@ -133,7 +133,7 @@ class Cluster:
         await self.stop()
 
     def kubeconfig(self, namespace: str = "default", token: str = "") -> str:
-        """YAML for the administrator, or for whoever holds ``token``. Context and user are called ``localkube``."""
+        """Return YAML for the administrator, or for the holder of ``token``. Context and user are ``localkube``."""
         document = {
             "apiVersion": "v1",
             "kind": "Config",

@@ -24,9 +24,11 @@ def conflict(kind: Kind, name: str, why: str = "") -> Status:
     return Status(409, "Conflict", text, details(kind, name))
 
 
-def mismatch(kind: Kind, name: str, label: str, wanted: str, have: str) -> Status:
+def mismatch(kind: Kind, name: str, label: str, expected: str, have: str) -> Status:
     """A precondition of a deletion that does not hold."""
-    return conflict(kind, name, f"the {label} in the precondition ({wanted}) does not match the one in record ({have})")
+    return conflict(
+        kind, name, f"the {label} in the precondition ({expected}) does not match the one in record ({have})"
+    )
 
 
 def missing() -> Status:

@@ -74,8 +74,8 @@ class Rule:
 
     def fits(self, target: Target) -> bool:
         have = (target.verb, target.kind.resource, target.namespace, target.name, target.subresource)
-        wanted = (self.verb, self.resource, self.namespace, self.name, self.subresource)
-        return all(fnmatchcase(h, w) for h, w in zip(have, wanted, strict=True))
+        patterns = (self.verb, self.resource, self.namespace, self.name, self.subresource)
+        return all(fnmatchcase(h, w) for h, w in zip(have, patterns, strict=True))
 
     def strike(self) -> bool:
         """Count a match and return True if the rule should act."""

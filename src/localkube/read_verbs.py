@@ -35,11 +35,11 @@ class ReadVerbs:
         return self.read(self.kind(resource), namespace, name).copy()
 
     def list(self, resource: str, namespace: str = "", labels: Mapping[str, str] | None = None) -> list[Object]:
-        wanted = labels.items() if labels else ()
+        selector = labels.items() if labels else ()
         return [
             stored.copy()
             for stored in self.store.page(self.kind(resource).resource, namespace)
-            if all((stored.obj["metadata"].get("labels") or {}).get(k) == v for k, v in wanted)
+            if all((stored.obj["metadata"].get("labels") or {}).get(k) == v for k, v in selector)
         ]
 
     async def watch(self, *resources: str) -> AsyncIterator[Event]:

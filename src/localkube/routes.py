@@ -150,12 +150,12 @@ class Server:
     async def _script(self, request: web.Request) -> web.StreamResponse:
         """GET shows rules and counts, POST adds a rule (or ``{"expire": RESOURCE}``), DELETE clears both."""
         if request.method == "POST":
-            wanted = await body(request)
-            if "expire" in wanted:
-                self.verbs.store.expire(wanted["expire"])
+            requested = await body(request)
+            if "expire" in requested:
+                self.verbs.store.expire(requested["expire"])
             else:
                 try:
-                    self.faults.add(wanted.pop("action", ""), **wanted)
+                    self.faults.add(requested.pop("action", ""), **requested)
                 except (TypeError, ValueError) as error:
                     raise errors.bad_request(str(error)) from None
         elif request.method == "DELETE":
@@ -231,13 +231,13 @@ class Server:
                 return int(revision), (namespace, name)
             except ValueError:
                 raise errors.bad_request("invalid continue token: continue key is not valid") from None
-        wanted = revision_of(target.query, 400, "invalid resource version: ")
-        if wanted > current:
-            text = f"Too large resource version: {wanted}, current: {current}"
+        requested = revision_of(target.query, 400, "invalid resource version: ")
+        if requested > current:
+            text = f"Too large resource version: {requested}, current: {current}"
             causes = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
             raise Status(504, "Timeout", f"Timeout: {text}", {"causes": causes, "retryAfterSeconds": 1})
         exact = target.query.get("resourceVersionMatch") == "Exact"
-        return (wanted if exact else None), ("", "")
+        return (requested if exact else None), ("", "")
 
     async def watch(self, request: web.Request, target: Target) -> web.StreamResponse:
         kind = target.kind

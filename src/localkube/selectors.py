@@ -59,7 +59,7 @@ def fields(resource: str, text: str) -> Test:
         if path not in allowed:
             raise Status(400, "BadRequest", f"field label not supported: {path}")
         tests.append((path.split("."), operator != "!=", value))
-    return lambda obj: all((_field(obj, path) == value) == wanted for path, wanted, value in tests)
+    return lambda obj: all((_field(obj, path) == value) == expected for path, expected, value in tests)
 
 
 def _field(obj: Object, path: list[str]) -> str:

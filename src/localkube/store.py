@@ -213,7 +213,7 @@ class Store:
             event.set()
 
     def page(self, resource: str, namespace: str, at: int | None = None, after: Key = ("", "")) -> Iterator[Stored]:
-        """In order, beginning behind ``after``; all namespaces for ``""``; as of revision ``at`` (None: now).
+        """List objects in order after ``after``, at revision ``at`` (None: now). ``""`` means all namespaces.
 
         Raises 410 when ``at`` is before the window.
         """
@@ -266,7 +266,7 @@ class Store:
         return event, release
 
     def expire(self, resource: str) -> None:
-        """Forgets the window (a fault): whoever asks for an older revision gets 410."""
+        """Drop the event history, as a fault. Requests for older revisions then get 410."""
         shelf = self.shelf(resource)
         shelf.changes.clear()
         shelf.floor = self.revision

@@ -27,24 +27,24 @@ FORWARDED, FORWARDING_FAILED = 0, 1
 
 def container_of(pod: Object, target: Target) -> str:
     """Raises 400 when the container is not named and not obvious, or not there."""
-    spec, wanted = pod["spec"], target.query.get("container", "")
+    spec, requested = pod["spec"], target.query.get("container", "")
     names = [c["name"] for c in (*spec.get("initContainers", ()), *spec["containers"])]
-    if not wanted:
-        wanted = (pod["metadata"].get("annotations") or {}).get("kubectl.kubernetes.io/default-container", "")
-        if len(names) > 1 and not wanted:
+    if not requested:
+        requested = (pod["metadata"].get("annotations") or {}).get("kubectl.kubernetes.io/default-container", "")
+        if len(names) > 1 and not requested:
             text = f"a container name must be specified for pod {target.name}, choose one of: [{' '.join(names)}]"
             raise errors.bad_request(text)
-        wanted = wanted or names[0]
-    if wanted not in names:
-        raise errors.bad_request(f"container {wanted} is not valid for pod {target.name}")
-    return str(wanted)
+        requested = requested or names[0]
+    if requested not in names:
+        raise errors.bad_request(f"container {requested} is not valid for pod {target.name}")
+    return str(requested)
 
 
 async def logs(request: web.Request, target: Target, node: Node, container: str) -> web.StreamResponse:
     """The first piece is awaited before anything is sent, so that a failure is still a Status."""
-    for wanted in ("sinceSeconds", "sinceTime", "timestamps", "limitBytes"):
-        if target.query.get(wanted, "false") != "false":
-            raise errors.absent(f"pods/log with {wanted}")
+    for requested in ("sinceSeconds", "sinceTime", "timestamps", "limitBytes"):
+        if target.query.get(requested, "false") != "false":
+            raise errors.absent(f"pods/log with {requested}")
     options = LogOptions(target.flag("follow"), target.number("tailLines"), target.flag("previous"))
     pieces = node.logs(target.namespace, target.name, container, options).__aiter__()
     first = asyncio.ensure_future(anext(pieces, b""))

@@ -66,8 +66,8 @@ def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> boo
             return False
         _stop_supervisor(home, signal.SIGUSR1)
     names = {service.name for service in services}
-    for former in [service for service in _services(home) if service.name not in names]:
-        asyncio.run(_Keeper(home, former).end())
+    for obsolete in [service for service in _services(home) if service.name not in names]:
+        asyncio.run(_Keeper(home, obsolete).end())
     draft = run / "services.new"
     draft.write_text(spec)
     draft.chmod(0o600)
@@ -114,7 +114,7 @@ class _Keeper:
         self._record = self._run / f"{service.name}.json"
 
     def found(self) -> int:
-        """The pid of the running service, whoever started it; 0 for none."""
+        """Return the pid of the running service, even if another supervisor started it, or 0."""
         try:
             record = json.loads(self._record.read_text())
         except (OSError, ValueError):
@@ -204,7 +204,7 @@ def _log(run: Path, name: str) -> Path:
 
 
 def _start_time(pid: int) -> str:
-    """In clock ticks since the machine's start; with the pid it names one process."""
+    """Return the start time in clock ticks since boot. With the pid, it identifies one process."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19]
     except OSError:

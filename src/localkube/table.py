@@ -64,8 +64,8 @@ def _selector(obj: Object) -> str:
     return _joined(f"{k}={v}" for k, v in (selector.get("matchLabels", selector) or {}).items())
 
 
-def _ratio(ready: str, wanted: str) -> Cell:
-    a, b = path(ready, 0), path(wanted, 0)
+def _ratio(ready: str, desired: str) -> Cell:
+    a, b = path(ready, 0), path(desired, 0)
     return lambda obj: f"{a(obj)}/{b(obj)}"
 
 

@@ -252,12 +252,12 @@ class Verbs(ReadVerbs):
         """The last state, and whether the object is gone already. Raises 404, and 409 for a failed precondition."""
         stored = self.read(kind, *key)
         old, metadata = stored.obj, stored.obj["metadata"]
-        for label, wanted, have in (
+        for label, expected, have in (
             ("UID", options.uid, metadata["uid"]),
             ("ResourceVersion", options.revision, metadata["resourceVersion"]),
         ):
-            if wanted and wanted != have:
-                raise errors.mismatch(kind, key[1], label, wanted, have)
+            if expected and expected != have:
+                raise errors.mismatch(kind, key[1], label, expected, have)
         grace = self._grace(kind, old, options.grace)
         finalizers = self._finalizers(kind, old, options.propagation)
         waits = finalizers or grace or (kind.kind == "Namespace" and old["spec"].get("finalizers"))

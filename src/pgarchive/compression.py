@@ -23,7 +23,7 @@ Piece = bytes | memoryview
 
 
 class Compressor(Protocol):
-    """As in the standard library."""
+    """The compressor interface of the standard library."""
 
     def compress(self, data: Piece, /) -> bytes: ...
 
@@ -31,7 +31,7 @@ class Compressor(Protocol):
 
 
 class Decompressor(Protocol):
-    """As in the standard library: ``eof`` is the end of one frame, behind which another one may begin."""
+    """The decompressor interface of the standard library. ``eof`` ends one frame, and another may follow."""
 
     @property
     def eof(self) -> bool: ...

@@ -43,7 +43,7 @@ class Translation:
 
 
 def server_header_length(start: bytes) -> int:
-    """How many bytes come before the first page, from the first ``SERVER_START_LENGTH`` bytes. Raises ValueError."""
+    """Return the header's length, given the first ``SERVER_START_LENGTH`` bytes. Raises ValueError."""
     magic, count, _ = _SERVER_START.unpack(start)
     if magic != _SERVER_MAGIC:
         raise ValueError(f"the server sent an increment of an unknown form ({magic:#x})")

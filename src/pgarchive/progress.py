@@ -111,7 +111,7 @@ def readable(size: int) -> str:
 
 
 def duration(seconds: float) -> str:
-    """In the largest unit that fits, and the next one for hours."""
+    """Format a duration in the largest unit that fits. Hours also show minutes."""
     if seconds < 60:
         return f"{max(round(seconds), 1)} s"
     minutes = round(seconds / 60)

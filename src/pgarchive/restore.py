@@ -161,7 +161,7 @@ def _empty(directory: Path) -> None:
 
 
 def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
-    """For each backup of the chain the files to take from it. A full backup alone gives all that it has."""
+    """Return the files to take from each backup of the chain. A full backup alone provides all its files."""
     if len(chain) == 1:
         return [_Selection()]
     selections: list[_Selection] = []

@@ -36,7 +36,7 @@ class Identity:
 
 @dataclass(frozen=True)
 class Started:
-    """Where the backup starts. ``segment`` names it."""
+    """The start position of a backup. ``segment`` gives the backup its name."""
 
     lsn: int
     segment: Segment

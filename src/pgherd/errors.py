@@ -38,18 +38,18 @@ class Fault:
     """One thing wrong with a manifest or a configuration.
 
     ``path`` is written as in YAML (``spec.patroni.ttl``), ``value`` is how the offending value reads (never a
-    secret: callers pass ``<redacted>``), ``cure`` says what would be accepted.
+    secret: callers pass ``<redacted>``), ``fix`` says what would be accepted.
     """
 
     path: str
     problem: str
-    cure: str = ""
+    fix: str = ""
     value: str = ""
 
     def __str__(self) -> str:
         shown = f" (is {self.value})" if self.value else ""
-        cure = f"; {self.cure}" if self.cure else ""
-        return f"{self.path}: {self.problem}{shown}{cure}"
+        fix = f"; {self.fix}" if self.fix else ""
+        return f"{self.path}: {self.problem}{shown}{fix}"
 
 
 class ManifestError(PgherdError):

@@ -244,8 +244,8 @@ class _Ownership:
 
 def _namespaces(environment: Mapping[str, str], config: OperatorConfiguration, own: str) -> tuple[str, ...]:
     """Empty means all. Several may be given, separated by commas."""
-    wanted = environment.get("WATCHED_NAMESPACE") or config.kubernetes.watched_namespace or own
-    return () if wanted == "*" else tuple(name.strip() for name in wanted.split(",") if name.strip())
+    watched = environment.get("WATCHED_NAMESPACE") or config.kubernetes.watched_namespace or own
+    return () if watched == "*" else tuple(name.strip() for name in watched.split(",") if name.strip())
 
 
 class _CancelledBySignals:

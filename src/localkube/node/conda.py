@@ -84,7 +84,7 @@ def install(program: Program, place: Path, progress: Progress = silent) -> Path:
 
 
 def address() -> str:
-    """Where this machine has conda-forge: as conda and mamba are configured, else the public one.
+    """Return the URL of conda-forge: the mirror configured for conda or mamba, else the public one.
 
     ``CONDA_CHANNEL_ALIAS``, then ``custom_channels``, ``mirrored_channels`` and ``channel_alias`` of the first file
     that has one of them (docs.conda.io, "Using the .condarc conda configuration file").

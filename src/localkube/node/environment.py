@@ -46,7 +46,7 @@ class Sources:
         return {key: value.encode() for key, value in (obj.get("data") or {}).items()} | binary
 
     def required(self, kind: str, reference: Object) -> dict[str, bytes]:
-        """As :meth:`data`; a missing object is empty if the reference is optional, else a :class:`ConfigError`."""
+        """Like :meth:`data`. A missing object is empty if it is optional, else a :class:`ConfigError`."""
         found = self.data(kind, reference["name"])
         if found is None and not reference.get("optional"):
             raise ConfigError(f'{kind.removesuffix("s")} "{reference["name"]}" not found')

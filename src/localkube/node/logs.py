@@ -33,7 +33,7 @@ async def read(log: Path, options: LogOptions, ended: Callable[[], bool]) -> Asy
 
 
 def _tail(log: Path, lines: int) -> int:
-    """Where the last so many lines begin."""
+    """Return the offset at which the given number of last lines begins."""
     with log.open("rb") as source:
         end = position = source.seek(0, 2)
         missing = lines

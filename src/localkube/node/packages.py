@@ -31,7 +31,7 @@ def from_wheels() -> tuple[int, ...]:
 
 
 def place_of(major: int, cache: Path) -> Path:
-    """Where a major is, or will be."""
+    """Return the installation folder of a major version, which may not exist yet."""
     program = _of_conda(major)
     return cache / "postgresql" / program.edition if program else wheels.place_of(major, cache)
 

@@ -93,7 +93,7 @@ class Command:
 
     async def kill(self) -> None:
         if self.terminal >= 0:
-            # The kernel hangs up on whoever has it as controlling terminal, in a session of its own.
+            # The kernel sends SIGHUP to the session whose controlling terminal this is.
             os.close(self.terminal)
             self.terminal = -1
         with contextlib.suppress(ProcessLookupError):

@@ -37,7 +37,7 @@ class MountError(Exception):
 
 
 def claim_directory(home: Path, claim: Object) -> Path:
-    """Where the data of a PersistentVolumeClaim lives; another claim of the same name has another directory."""
+    """Return the folder of a PersistentVolumeClaim. A later claim with the same name gets another one."""
     meta = claim["metadata"]
     return home.joinpath("claims", f"{meta['namespace']}_{meta['name']}_{meta['uid'][:8]}")
 

@@ -60,7 +60,7 @@ DEBIAN_PACKAGES = {
 
 
 def place_of(major: int, cache: Path) -> Path:
-    """Where a major is, or will be."""
+    """Return the installation folder of a major version, which may not exist yet."""
     return cache / "postgresql" / PINS[major][0]
 
 

@@ -24,7 +24,7 @@ SECONDS = 20
 _NEEDED = ("audience", "subject_token_type", "token_url")
 
 Provider = Callable[[], dict[str, Any]]
-"""As obstore has it: returns ``token`` and ``expires_at``."""
+"""A credential provider for obstore: returns ``token`` and ``expires_at``."""
 
 
 def provider(file: str) -> Provider | None:

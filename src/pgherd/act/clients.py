@@ -27,7 +27,7 @@ class Clients:
 
 @dataclass(frozen=True)
 class PoolerPods:
-    """Where PgBouncer of the primary's pooler runs, and the password of the poolers' role.
+    """The addresses of the primary's PgBouncer, and the password of the poolers' role.
 
     ``gates`` are pairs of address and port (:mod:`pgherd_pooler.gate`).
     """

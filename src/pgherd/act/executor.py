@@ -19,6 +19,7 @@ from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.children.server_certificate import MakeCertificate
+from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.operations.steps import (
     CopyBeside,
@@ -42,7 +43,6 @@ from pgherd.plan.steps import (
     Apply,
     CreateSecret,
     Delete,
-    DrawLogin,
     ForgetState,
     PatchDynamicConfiguration,
     PatchObject,

@@ -19,8 +19,9 @@ from pgherd.kube import adoption
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of
 from pgherd.plan.children.service_account import SHARED_KINDS
+from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.secrets import without_content
-from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, DrawLogin, ForgetState, Manifest, PatchObject
+from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, ForgetState, Manifest, PatchObject
 from pgherd.postgres.passwords import draw_password
 
 REPLACED = frozenset({"PodDisruptionBudget"})

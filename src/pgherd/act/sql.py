@@ -117,7 +117,7 @@ async def _run(conn: Connection, step: SqlStep) -> None:
         case GiveLogin():
             await _give_login(conn, step)
         case RetireLogin():
-            await execute_together(conn, statements.retire_login(step.role, step.name, step.moment))
+            await execute_together(conn, statements.retire_login(step.role, step.name, step.left_at))
         case RestoreLogin():
             await execute_together(conn, statements.restore_login(step.present, step.role))
         case CreateDatabase():

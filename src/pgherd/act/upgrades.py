@@ -121,19 +121,19 @@ async def _start(kube: Kube, step: StartUpgrade) -> None:
     elif not step.only_check:
         # Pods of earlier releases know the option, and do not wait.
         arguments += ["--wait", *([] if step.rollback else ["--no-way-back"])]
-    if step.moment:
-        arguments += ["--past", shlex.quote(step.moment), *(["--no-server"] if step.no_server else [])]
+    if step.target_time:
+        arguments += ["--past", shlex.quote(step.target_time), *(["--no-server"] if step.no_server else [])]
     script = START.format(
         version=shlex.quote(step.target),
         operation=shlex.quote(step.operation),
         arguments=" ".join(arguments),
         members=step.members,
-        only_check="true" if step.only_check or step.moment or step.logical else "false",
+        only_check="true" if step.only_check or step.target_time or step.logical else "false",
     )
     if BY_SCRIPT not in await _run(kube, step, script):
         return
-    if step.moment or step.logical:
-        what = "restore in place" if step.moment else "upgrade by logical replication"
+    if step.target_time or step.logical:
+        what = "restore in place" if step.target_time else "upgrade by logical replication"
         await _report(kube, step, step.operation, "failed", f"only pgherd's own image can {what}")
     elif step.only_check:
         message = (

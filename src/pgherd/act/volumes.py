@@ -18,7 +18,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES, PODS
 from pgherd.plan.volumes.growth import ADJUSTED
-from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, Wish
+from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, VolumeSpec
 
 DATA = "/home/postgres/pgdata"
 GROW = f"""
@@ -44,13 +44,13 @@ async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
     volume = await _volume(kube, step.volume)
     present = await asyncio.to_thread(provider.describe, volume.ebs_id)
     later = present.is_optimizing
-    if (changes := differences(step.wish, present)) and not (present.is_changing or later):
+    if (changes := differences(step.desired, present)) and not (present.is_changing or later):
         try:
             await asyncio.to_thread(provider.modify, volume.ebs_id, changes)
         except NotYet:
             later = True
         present = await asyncio.to_thread(provider.describe, volume.ebs_id)
-    if present.is_changing or differences(step.wish, present):
+    if present.is_changing or differences(step.desired, present):
         asked = datetime.now(UTC).isoformat(timespec="seconds")
         marks: dict[str, str | None] = {ASKED: f"{asked} {LATER}" if later else asked}
     else:
@@ -58,21 +58,21 @@ async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
             await _grow_file_system(kube, step)
             capacity = {"spec": {"capacity": {"storage": f"{present.size}Gi"}}}
             await kube.patch(PERSISTENT_VOLUMES.at("", volume.metadata.name), capacity)
-        marks = {ASKED: None, ADJUSTED: str(step.wish)}
+        marks = {ASKED: None, ADJUSTED: str(step.desired)}
     await kube.patch(CLAIMS.at(step.namespace, step.claim), {"metadata": {"uid": step.uid, "annotations": marks}})
 
 
-def differences(wish: Wish, present: EbsVolume) -> dict[str, int | str]:
+def differences(desired: VolumeSpec, present: EbsVolume) -> dict[str, int | str]:
     """Return the required changes as EC2 parameters. A volume never shrinks."""
     changes: dict[str, int | str] = {}
-    if wish.size > present.size:
-        changes["Size"] = wish.size
-    if wish.type and wish.type != present.type:
-        changes["VolumeType"] = wish.type
-    if wish.iops and wish.iops != present.iops:
-        changes["Iops"] = wish.iops
-    if wish.throughput and wish.throughput != present.throughput:
-        changes["Throughput"] = wish.throughput
+    if desired.size > present.size:
+        changes["Size"] = desired.size
+    if desired.type and desired.type != present.type:
+        changes["VolumeType"] = desired.type
+    if desired.iops and desired.iops != present.iops:
+        changes["Iops"] = desired.iops
+    if desired.throughput and desired.throughput != present.throughput:
+        changes["Throughput"] = desired.throughput
     return changes
 
 

@@ -80,8 +80,8 @@ def _deletion(resource: Mapping[str, Any], policy: Policy) -> Verdict:
         return Verdict()
     keys = (policy.config.kubernetes.delete_annotation_date_key, policy.config.kubernetes.delete_annotation_name_key)
     marks = " ".join(f"{key}={value}" for key, value in zip(keys, (policy.today, name), strict=True) if key)
-    cure = f"kubectl annotate --overwrite postgresql {name} {marks}"
-    return Verdict(f"{subject_of(resource, CLUSTER)}: {blocked}; to confirm it: {cure}", 403, "Forbidden")
+    fix = f"kubectl annotate --overwrite postgresql {name} {marks}"
+    return Verdict(f"{subject_of(resource, CLUSTER)}: {blocked}; to confirm it: {fix}", 403, "Forbidden")
 
 
 def _change(new: Mapping[str, Any], old: Mapping[str, Any], config: OperatorConfiguration) -> Verdict:

@@ -116,8 +116,8 @@ def _names(kind: str, plural: str, short: str, categories: Sequence[str]) -> dic
 
 def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
     """``postgresqls.acid.zalan.do``; the kind is all lower case."""
-    word = {"type": "string", "description": "Summary: Creating, Updating, Running, or the kind of failure."}
-    status = _status(PostgresClusterStatus=word) | {"required": ["PostgresClusterStatus"]}
+    summary = {"type": "string", "description": "Summary: Creating, Updating, Running, or the kind of failure."}
+    status = _status(PostgresClusterStatus=summary) | {"required": ["PostgresClusterStatus"]}
     schema = _object("spec", structural(PostgresqlSpec), "Desired state of one PostgreSQL cluster.", status)
     names = _names("postgresql", "postgresqls", "pg", categories)
     return _definition(names, schema, _columns(*POSTGRESQL_COLUMNS))

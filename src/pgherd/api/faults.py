@@ -63,7 +63,7 @@ def _one(detail: ErrorDetails, base: str) -> Iterator[tuple[str, Fault]]:
             (DECODING, fault) for fault in context["late"]
         ]:
             joined = _joined(path, inner.path)
-            yield inner_kind, Fault(joined, inner.problem, inner.cure, inner.value)
+            yield inner_kind, Fault(joined, inner.problem, inner.fix, inner.value)
         return
     value = detail["input"]
     composite = kind in ("dict_type", "model_type", "list_type")

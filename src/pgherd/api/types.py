@@ -89,7 +89,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def null_is_empty(value: Any) -> Any:
-    """For nullable lists: null equals empty (spec api 2.9)."""
+    """Convert null to an empty list (spec api 2.9)."""
     return [] if value is None else value
 
 

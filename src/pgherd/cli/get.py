@@ -78,8 +78,8 @@ def _status(obj: Object) -> object:
 
     ``Running`` only means that the last change succeeded, so a cluster that is not ready shows the reason instead.
     """
-    word, ready = at_path(obj, STATUS), conditions_of(obj).get("Ready", {})
-    return ready.get("reason") if word == "Running" and ready.get("status") == "False" else word
+    summary, ready = at_path(obj, STATUS), conditions_of(obj).get("Ready", {})
+    return ready.get("reason") if summary == "Running" and ready.get("status") == "False" else summary
 
 
 def _without_managers(obj: Mapping[str, Any]) -> dict[str, Any]:

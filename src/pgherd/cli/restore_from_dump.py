@@ -146,8 +146,8 @@ async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
                 output.note(f"  {told}")
         if outcome == "Failed":
             fix = f"To fix: pgherd delete {target}, remove the cause, and restore again. The end of the log:\n"
-            words = "\n".join(lines[-LAST_LINES:])
-            raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {fix}{words}")
+            message = "\n".join(lines[-LAST_LINES:])
+            raise PgherdError(f"Job {name} failed. {target} has only a part of the dump, or nothing. {fix}{message}")
         if outcome:
             if not any(RESTORED.search(line) for line in lines):
                 image = container.get("image", "")

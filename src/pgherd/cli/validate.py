@@ -58,7 +58,7 @@ class Finding:
             "path": fault.path,
             "problem": fault.problem,
             "value": fault.value,
-            "cure": fault.cure,
+            "cure": fault.fix,
         }
 
 
@@ -143,8 +143,8 @@ def _finding(obj: ObjectInFile, severity: Severity, fault: Fault) -> Finding:
 
 def _line(fault: Fault) -> int:
     """Line number of a YAML syntax error, whose path reads ``line 3, column 7``."""
-    word = fault.path.partition(",")[0].removeprefix("line ")
-    return int(word) if word.isdigit() else 1
+    number = fault.path.partition(",")[0].removeprefix("line ")
+    return int(number) if number.isdigit() else 1
 
 
 def _summary(report: Report) -> str:

@@ -63,8 +63,8 @@ async def load_configuration(kube: Kube, source: ConfigurationSource) -> Operato
         return overridden(default_configuration(), source.overrides)
     view = await kube.find(ref)
     if view is None:
-        cure = f"create it, or change the environment variable {source.variable}"
-        raise ManifestError(str(ref), [Fault("metadata.name", "does not exist", cure)])
+        fix = f"create it, or change the environment variable {source.variable}"
+        raise ManifestError(str(ref), [Fault("metadata.name", "does not exist", fix)])
     return read_configuration(view, source.overrides)
 
 

@@ -23,7 +23,7 @@ BOUNDS = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0)
 
 
 class PassResult(StrEnum):
-    """How a pass ended."""
+    """The result of a pass."""
 
     UNCHANGED = "unchanged"
     """The cluster is in the desired state or is waiting."""

@@ -4,19 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pgherd.plan.databases.rotation_steps import PublishLogin
 from pgherd.plan.deletion.tear_down import ALL_GONE, DELETED, RELEASE
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
 from pgherd.plan.operations.version import FAILED, SUCCEEDED
-from pgherd.plan.steps import (
-    Apply,
-    CreateSecret,
-    Delete,
-    Impact,
-    PatchObject,
-    PublishLogin,
-    SetSuperuserPassword,
-    Step,
-)
+from pgherd.plan.steps import Apply, CreateSecret, Delete, Impact, PatchObject, SetSuperuserPassword, Step
 
 
 @dataclass(frozen=True)
@@ -69,7 +61,7 @@ def _reason(step: Step) -> str:
             return "Delete"
         case SetSuperuserPassword():
             return "Update"
-        case StartUpgrade(only_check=False, moment=""):
+        case StartUpgrade(only_check=False, target_time=""):
             return UPGRADE
     match step.impact:
         case Impact.NONE:
@@ -81,6 +73,6 @@ def _reason(step: Step) -> str:
     return "Update"
 
 
-def failure_reason(word: str) -> str:
+def failure_reason(summary: str) -> str:
     """Return the warning reason for a ``PostgresClusterStatus``."""
-    return {"CreateFailed": "Create", "Creating": "Create", "UpdateFailed": "Update"}.get(word, "Sync")
+    return {"CreateFailed": "Create", "Creating": "Create", "UpdateFailed": "Update"}.get(summary, "Sync")

@@ -30,7 +30,7 @@ from pgherd.history.causes import News
 from pgherd.history.failovers import note_failovers, read_changes, timelines
 from pgherd.history.ledger import Ledger, Origin
 from pgherd.history.pages import history_of, load, manifest_of, store
-from pgherd.history.recording import Moment
+from pgherd.history.recording import Times
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
@@ -86,16 +86,16 @@ class Historian:
         quiet = not planned.plan.effects and self._at_rest.get(observed.key) == state
         if planned.context is None or (quiet and not unwritten):
             return
-        moment = Moment(datetime.now(UTC), self.leading_since)
+        times = Times(datetime.now(UTC), self.leading_since)
         previous = self._record(observed.key)
         if observed.key not in self._records:
-            previous = recording.rested(previous, resource.reconciled_since(), moment)
-        record = note_failovers(previous, read_changes(state.timelines), moment.now) if state.timelines else previous
+            previous = recording.rested(previous, resource.reconciled_since(), times)
+        record = note_failovers(previous, read_changes(state.timelines), times.now) if state.timelines else previous
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
             record = await self._undertake(planned, config, record, first=first)
         elif planned.plan.wait is None and not planned.unsettled:
-            record = recording.rest(record, map(str, planned.plan.blocked), moment)
+            record = recording.rest(record, map(str, planned.plan.blocked), times)
             self._at_rest[observed.key] = state
         record = self.pauses.follow(planned, record)
         if unwritten or _is_worth_writing(previous, record):
@@ -142,15 +142,15 @@ class Historian:
         self, planned: PlannedPass, config: OperatorConfiguration, record: Ledger, *, first: bool
     ) -> Ledger:
         """Add the plan's steps and their causes. ``first`` marks the first pass with this configuration."""
-        resource, moment = planned.observed.resource, Moment(datetime.now(UTC), self.leading_since)
+        resource, times = planned.observed.resource, Times(datetime.now(UTC), self.leading_since)
         assert resource is not None
         news = News(self._settings_of(config), first)
         if causes.is_changed(record, resource):
             news = replace(news, writer=await self._writer(resource))
         reasons = causes.causes_of(record, resource, planned.plan, news)
-        begun = recording.begin(causes.handled(record, resource, news.settings), planned.plan, reasons, moment)
+        begun = recording.begin(causes.handled(record, resource, news.settings), planned.plan, reasons, times)
         if begun.number > record.number and {cause.origin for cause in reasons} & FORECAST_ORIGINS:
-            return recording.add_forecast(begun, _forecast_impact(planned.observed, config, moment.now))
+            return recording.add_forecast(begun, _forecast_impact(planned.observed, config, times.now))
         return begun
 
     def _settings_of(self, config: OperatorConfiguration) -> Mapping[str, Any]:

@@ -148,8 +148,8 @@ async def _report(kube: Kube, definition: Mapping[str, Any], reported: set[str])
     elif ref.name not in reported:
         reported.add(ref.name)
         current = await kube.get(ref)
-        cure = "To fix: pgherd crd | kubectl apply --server-side --force-conflicts -f -"
-        logger.warning("%s: %s. %s", ref, _overwritten(current), cure)
+        fix = "To fix: pgherd crd | kubectl apply --server-side --force-conflicts -f -"
+        logger.warning("%s: %s. %s", ref, _overwritten(current), fix)
 
 
 def _numbers(version: str) -> tuple[int, ...]:

@@ -90,7 +90,7 @@ class Context:
         address of the Service that ``spec.standby`` names; empty for a source elsewhere.
     ``clone_secret``
         name of the Secret with which a clone reads its source; empty for the name that the template gives.
-    ``has_former_backup_job``
+    ``has_legacy_backup_job``
         the CronJob of logical backups has a name without a hash, and keeps it.
     ``patroni_version``
         the oldest version among the members; empty if unknown.
@@ -123,7 +123,7 @@ class Context:
     source_address: str = ""
     clone_secret: str = ""
     stream_names: Mapping[str, str] = field(default_factory=dict)
-    has_former_backup_job: bool = False
+    has_legacy_backup_job: bool = False
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
 
@@ -184,5 +184,5 @@ class Context:
     def fault(self, path: str, problem: str, *, fix: str = "", value: str = "") -> ManifestError:
         """Return the error of one field of this resource, for the caller to raise."""
         return ManifestError(
-            f"postgresql {self.namespace}/{self.name}", [Fault(path=path, problem=problem, cure=fix, value=value)]
+            f"postgresql {self.namespace}/{self.name}", [Fault(path=path, problem=problem, fix=fix, value=value)]
         )

@@ -84,7 +84,7 @@ def authority_secret(cluster: str) -> str:
 def backup_job_name(ctx: Context) -> str:
     """Name of the CronJob of logical backups. One that exists under its previous name keeps it."""
     names = backup_job_names(ctx.name, ctx.config)
-    return names[-1] if ctx.has_former_backup_job else names[0]
+    return names[-1] if ctx.has_legacy_backup_job else names[0]
 
 
 def backup_job_names(cluster: str, config: OperatorConfiguration) -> tuple[str, str]:

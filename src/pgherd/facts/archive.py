@@ -36,7 +36,7 @@ class Archive:
     """Time of that failure."""
     full_because: str = ""
     """Reason why the newest backup is full although an incremental one was due."""
-    wanted: bool = False
+    backup_pending: bool = False
     """True if a member reports that a backup is due."""
     requests: frozenset[str] = frozenset()
     """Names of the requests that members are working on."""
@@ -69,7 +69,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         unsaved=_text(newest, "unsaved"),
         tried=max(_text(tag, "tried") for _, tag in said),
         full_because=_text(newest, "full_because"),
-        wanted=any(tag.get("wanted") is True for _, tag in said),
+        backup_pending=any(tag.get("wanted") is True for _, tag in said),
         requests=frozenset(filter(None, (_text(tag, "requested") for _, tag in said))),
         problem=_text(leader, "problem"),
         failing=_text(leader, "failing"),

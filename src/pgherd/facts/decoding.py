@@ -23,7 +23,7 @@ def decoder(view: type[T]) -> msgspec.json.Decoder[T]:
 
 
 def from_wire(expected: type, value: Any) -> Any:
-    """How Secrets are read from JSON: for ``dec_hook``."""
+    """Decode Secrets from JSON. This is msgspec's ``dec_hook``."""
     if expected is Secret and isinstance(value, str):
         return Secret(base64.b64decode(value).decode("utf-8", "replace"))
     raise NotImplementedError(expected)

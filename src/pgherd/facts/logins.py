@@ -50,7 +50,7 @@ class LoginRequest(View, frozen=True, kw_only=True):
     status: LoginRequestStatus = LoginRequestStatus()
 
     @property
-    def wish(self) -> tuple[Key, Secret] | None:
+    def cluster_and_verifier(self) -> tuple[Key, Secret] | None:
         """The cluster and the verifier; None if this is not a login request."""
         if self.spec.signer_name != SIGNER:
             return None

@@ -123,7 +123,7 @@ class MemberStatus:
     """``primary``, ``replica``, ``standby_leader`` or ``uninitialized`` (``master`` of Patroni 3 reads as primary)."""
     timeline: int | Unknown
     server_version: int | Unknown
-    """As PostgreSQL's ``server_version_num``, for example 170011."""
+    """PostgreSQL's ``server_version_num``, for example 170011."""
     scope: str
     pending_restart: bool = False
     pending_changes: tuple[PendingChange, ...] = ()
@@ -135,7 +135,7 @@ class MemberStatus:
     streams: bool = False
     """True if the replica is receiving WAL from the primary."""
     patroni_version: str = ""
-    """For example 4.1.0."""
+    """Patroni's version, for example 4.1.0."""
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ class RunningPooler:
     """An existing pooler. ``starting`` is true during the first rollout of its current template."""
 
     name: str
-    wanted: int
+    desired: int
     ready: int
     starting: bool = False
     trouble: str = ""
@@ -34,10 +34,10 @@ class RunningPooler:
     @property
     def problem(self) -> str:
         """Description of the problem; empty if the pooler is healthy or starting normally."""
-        if self.ready >= self.wanted or (self.starting and not self.trouble):
+        if self.ready >= self.desired or (self.starting and not self.trouble):
             return ""
         reason = f" ({self.trouble})" if self.trouble else ""
-        return f"connection pooler {self.name}: {self.ready} of {self.wanted} pods are ready{reason}"
+        return f"connection pooler {self.name}: {self.ready} of {self.desired} pods are ready{reason}"
 
 
 def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> tuple[RunningPooler, ...]:
@@ -53,7 +53,7 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
         poolers.append(
             RunningPooler(
                 name=name,
-                wanted=deployment.spec.replicas,
+                desired=deployment.spec.replicas,
                 ready=deployment.status.ready_replicas,
                 starting=_is_starting(deployment),
                 trouble="; ".join(sentences),

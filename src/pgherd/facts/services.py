@@ -42,7 +42,7 @@ class EndpointAddress(Part, frozen=True, kw_only=True):
 
 
 class EndpointSubset(Part, frozen=True, kw_only=True):
-    """Where connections go. A change of the addresses wakes the cluster."""
+    """The targets of a Service. A change of the addresses triggers a pass."""
 
     addresses: tuple[EndpointAddress, ...] = ()
 

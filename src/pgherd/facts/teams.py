@@ -41,7 +41,7 @@ class AdditionalTeams:
 
     @classmethod
     def of(cls, objects: Iterable[PostgresTeam]) -> AdditionalTeams:
-        """For each team the union over all objects."""
+        """Merge the entries of all objects by team."""
         specs = [found.spec for found in sorted(objects, key=lambda found: found.key)]
         return cls(
             _union(spec.additional_teams for spec in specs),

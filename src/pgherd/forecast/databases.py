@@ -26,6 +26,7 @@ from pgherd.facts.verifiers import MD5, Verifier
 from pgherd.forecast import access, schemas
 from pgherd.forecast.world import STAND_IN, World
 from pgherd.plan.databases.access_steps import DropPrivileges, PrivilegeStep, WholeDatabaseStep
+from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.schemas import NEW_DATABASE
 from pgherd.plan.databases.sql_steps import (
     AlterDatabaseOwner,
@@ -48,7 +49,7 @@ from pgherd.plan.databases.sql_steps import (
     SetRoleSetting,
     SqlStep,
 )
-from pgherd.plan.steps import DrawLogin, Manifest, PatchObject
+from pgherd.plan.steps import Manifest, PatchObject
 
 
 def run(world: World, step: SqlStep) -> None:
@@ -62,7 +63,7 @@ def run(world: World, step: SqlStep) -> None:
         changed = replace(catalogs, roles=_without(catalogs, step.role))
     elif isinstance(step, RetireLogin):
         role = catalogs.roles[step.role]
-        settings = {**role.settings, LEFT: step.moment}
+        settings = {**role.settings, LEFT: step.left_at}
         retired = replace(role, name=step.name, flags=role.flags - {"LOGIN"}, settings=settings)
         changed = replace(catalogs, roles={**_without(catalogs, step.role), step.name: retired})
     elif isinstance(step, RestoreLogin):

@@ -22,6 +22,7 @@ from pgherd.forecast.objects import VIEWS, applied, by_others, created
 from pgherd.forecast.world import World
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
+from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.operations.steps import (
     CopyBeside,
@@ -45,7 +46,6 @@ from pgherd.plan.steps import (
     Apply,
     CreateSecret,
     Delete,
-    DrawLogin,
     ForgetState,
     Manifest,
     PatchDynamicConfiguration,
@@ -135,7 +135,7 @@ def _adopt(world: World, step: Adopt) -> None:
 def _adjust_volume(world: World, step: AdjustVolume) -> None:
     """Modify the volume. In the model, AWS finishes immediately."""
     claim = world.observed.claims[step.claim]
-    annotations = {**claim.metadata.annotations, ADJUSTED: str(step.wish)}
+    annotations = {**claim.metadata.annotations, ADJUSTED: str(step.desired)}
     spec = {"resources": {"requests": {"storage": claim.spec.storage}}}
     kind = "PersistentVolumeClaim"
     world.put(kind, by_others(kind, step.claim, step.namespace, annotations, spec=spec))

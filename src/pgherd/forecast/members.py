@@ -95,7 +95,7 @@ def started(world: World, instance: Instance) -> Instance:
         timeline=member.timeline,
         server_version=_version(world),
         scope=world.observed.key.name,
-        started_at=world.moment,
+        started_at=world.timestamp,
     )
     return with_pending(replace(instance, member=replace(member, state="starting"), status=status), smaller)
 
@@ -203,7 +203,7 @@ def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> In
         scope=world.observed.key.name,
         pending_restart=member.pending_restart,
         pending_changes=member.pending_changes,
-        started_at=instance.started_at or world.moment,
+        started_at=instance.started_at or world.timestamp,
         position=0,
         streams=not leads,
     )

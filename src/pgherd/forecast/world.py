@@ -55,7 +55,7 @@ class World:
         return Cluster(self.observed, self.config, self.context, self.now)
 
     @property
-    def moment(self) -> str:
+    def timestamp(self) -> str:
         """``now`` as Patroni prints times."""
         return self.now.isoformat(sep=" ")
 

@@ -54,8 +54,8 @@ def read_changes(text: str) -> tuple[TimelineChange, ...]:
 
 
 def _read(timeline: int, _position: int, _reason: str, at: str = "", leader: str = "") -> TimelineChange:
-    moment = datetime.fromisoformat(at) if at else None
-    return TimelineChange(timeline + 1, moment and moment.astimezone(UTC), leader)
+    timestamp = datetime.fromisoformat(at) if at else None
+    return TimelineChange(timeline + 1, timestamp and timestamp.astimezone(UTC), leader)
 
 
 def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Ledger:

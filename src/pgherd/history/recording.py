@@ -35,39 +35,39 @@ LONGEST = 200
 
 
 @dataclass(frozen=True)
-class Moment:
+class Times:
     """The current time, and the time when this operator became leader. Earlier steps belong to a predecessor."""
 
     now: datetime
     leading_since: datetime
 
 
-def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], moment: Moment) -> Ledger:
+def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], times: Times) -> Ledger:
     """Record the steps that a pass is about to take. A new cause starts a new entry.
 
     A closed entry is reopened if an effect of its change is reported late.
     """
-    steps = recorded(plan.effects, moment.now)
+    steps = recorded(plan.effects, times.now)
     planned = frozenset(step.identity for step in steps)
-    if not causes and _are_late_effects(ledger, steps, moment):
+    if not causes and _are_late_effects(ledger, steps, times):
         ledger = _replace_last(ledger, msgspec.structs.replace(ledger.entries[-1], ended=None, waiting=()))
     entry = ledger.open
     if entry is not None and causes:
-        ledger = _replace_last(ledger, _end(entry, moment, undone=planned))
+        ledger = _replace_last(ledger, _end(entry, times, undone=planned))
         entry = None
     elif entry is not None and len(entry.steps) > LONGEST:
         causes = entry.causes
-        ledger = _replace_last(ledger, _end(entry, moment, undone=planned))
+        ledger = _replace_last(ledger, _end(entry, times, undone=planned))
         entry = None
     if entry is None:
-        entry = Entry(number=ledger.number, began=moment.now, causes=causes)
+        entry = Entry(number=ledger.number, began=times.now, causes=causes)
         ledger = msgspec.structs.replace(ledger, number=ledger.number + 1, entries=(*ledger.entries, entry))
     goes_on = plan.wait is not None and not any(step.noticeable for step in steps)
-    recently = moment.leading_since - TAKEN_OVER_WITHIN
+    recently = times.leading_since - TAKEN_OVER_WITHIN
     previous = tuple(
         step
         if (step.identity in planned and step.began > recently) or (goes_on and step.noticeable)
-        else _ended(step, moment)
+        else _ended(step, times)
         for step in entry.steps
     )
     known = {step.identity for step in previous if not step.ended}
@@ -75,14 +75,14 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], moment: Moment)
     return _replace_last(ledger, msgspec.structs.replace(entry, steps=previous + new))
 
 
-def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], moment: Moment) -> bool:
+def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], times: Times) -> bool:
     """True if the steps belong to the last entry, which was closed too early.
 
     Patroni reports a pending restart some seconds after a parameter changes, and some parameters need a second restart.
     Reinitializing a replica is never a late effect: only a ``Rebuild`` operation plans it, and that is a new cause.
     """
     entry = ledger.entries[-1] if ledger.entries else None
-    if entry is None or entry.ended is None or moment.now - entry.ended > LATE or entry.forecast is None:
+    if entry is None or entry.ended is None or times.now - entry.ended > LATE or entry.forecast is None:
         return False
     done = Counter(step.what for step in entry.steps if step.noticeable)
     missing = Counter(entry.forecast) - done
@@ -99,15 +99,15 @@ def add_forecast(ledger: Ledger, forecast: Iterable[str]) -> Ledger:
     return _replace_last(ledger, msgspec.structs.replace(ledger.entries[-1], forecast=tuple(forecast)))
 
 
-def rest(ledger: Ledger, waiting: Iterable[str], moment: Moment) -> Ledger:
+def rest(ledger: Ledger, waiting: Iterable[str], times: Times) -> Ledger:
     """Close the open entry. ``waiting`` lists the changes that are still held back."""
     entry = ledger.open
     if entry is None:
         return ledger
-    return _replace_last(ledger, msgspec.structs.replace(_end(entry, moment), waiting=tuple(waiting)))
+    return _replace_last(ledger, msgspec.structs.replace(_end(entry, times), waiting=tuple(waiting)))
 
 
-def rested(ledger: Ledger, since: datetime | None, moment: Moment) -> Ledger:
+def rested(ledger: Ledger, since: datetime | None, times: Times) -> Ledger:
     """Close the open entry if the cluster reached its desired state (at ``since``) after the last step started.
 
     This applies to quiet steps and to a predecessor's steps. This operator's own disturbing steps end later, when it
@@ -118,9 +118,9 @@ def rested(ledger: Ledger, since: datetime | None, moment: Moment) -> Ledger:
         return ledger
     if any(step.began.replace(microsecond=0) > since for step in entry.steps):
         return ledger
-    if any(step.noticeable and not step.ended and step.began >= moment.leading_since for step in entry.steps):
+    if any(step.noticeable and not step.ended and step.began >= times.leading_since for step in entry.steps):
         return ledger
-    return rest(ledger, (), moment)
+    return rest(ledger, (), times)
 
 
 def fail(ledger: Ledger, failures: Mapping[tuple[str, str], str]) -> Ledger:
@@ -185,16 +185,16 @@ def _paused(step: RecordedStep, measured: RecordedStep, seconds: float) -> Recor
     return msgspec.structs.replace(step, paused=round(seconds, 2)) if same else step
 
 
-def _end(entry: Entry, moment: Moment, undone: frozenset[tuple[str, str]] = frozenset()) -> Entry:
-    steps = tuple(step if step.identity in undone else _ended(step, moment) for step in entry.steps)
-    return msgspec.structs.replace(entry, steps=steps, ended=moment.now)
+def _end(entry: Entry, times: Times, undone: frozenset[tuple[str, str]] = frozenset()) -> Entry:
+    steps = tuple(step if step.identity in undone else _ended(step, times) for step in entry.steps)
+    return msgspec.structs.replace(entry, steps=steps, ended=times.now)
 
 
-def _ended(step: RecordedStep, moment: Moment) -> RecordedStep:
+def _ended(step: RecordedStep, times: Times) -> RecordedStep:
     if step.ended:
         return step
-    watched = step.noticeable and step.began >= moment.leading_since
-    seconds = round((moment.now - step.began).total_seconds(), 1) if watched else None
+    watched = step.noticeable and step.began >= times.leading_since
+    seconds = round((times.now - step.began).total_seconds(), 1) if watched else None
     return msgspec.structs.replace(step, ended=True, seconds=seconds)
 
 

@@ -22,8 +22,8 @@ def reasons(entry: Entry) -> Iterator[str]:
     """Yield the causes with one line per changed field."""
     for cause in entry.causes:
         if cause.changes and cause.origin is not Origin.FAILOVER:
-            words = "the operator's configuration" if cause.origin is Origin.CONFIGURATION else "the manifest"
-            yield f"{words} was changed{_writer(cause)}:"
+            message = "the operator's configuration" if cause.origin is Origin.CONFIGURATION else "the manifest"
+            yield f"{message} was changed{_writer(cause)}:"
             yield from (f"  {change}" for change in cause.changes)
         else:
             yield _cause(cause, SHOWN)
@@ -69,8 +69,8 @@ def outcome(entry: Entry) -> Iterator[str]:
             yield (
                 "the impact on clients matched the forecast" if entry.forecast else "no impact on clients, as forecast"
             )
-        yield from (f"not in the forecast: {words}" for words in more)
-        yield from (f"forecast, but not done yet: {words}" for words in fewer)
+        yield from (f"not in the forecast: {message}" for message in more)
+        yield from (f"forecast, but not done yet: {message}" for message in fewer)
     yield from (f"left waiting: {waiting}" for waiting in entry.waiting)
 
 

@@ -77,7 +77,7 @@ class Store(Generic[V]):
         if isinstance(view, PostgresOperation):
             return Key(metadata.namespace, view.spec.cluster) if view.spec.cluster else None
         if isinstance(view, LoginRequest):
-            return view.wish[0] if view.wish else None
+            return view.cluster_and_verifier[0] if view.cluster_and_verifier else None
         name = metadata.labels.get(self._label)
         if not name:
             owner = metadata.owner(POSTGRESQLS.kind)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgherd.facts.key import Key
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load, older
-from pgherd.history.recording import Moment, rested
+from pgherd.history.recording import Times, rested
 from pgherd.kube.reader import Reader
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 
@@ -22,5 +22,5 @@ async def read_history(kube: Reader, cluster: Key) -> tuple[Entry, ...]:
     if ledger.open:
         resource = await kube.find(POSTGRESQLS.at(*cluster))
         if resource is not None and (since := resource.reconciled_since()) is not None:
-            ledger = rested(ledger, since, Moment(since, since))
+            ledger = rested(ledger, since, Times(since, since))
     return (*older(stored.get("binaryData") or {}), *ledger.entries)

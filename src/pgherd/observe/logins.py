@@ -19,8 +19,8 @@ async def pending_logins(kube: Kube, caches: Caches, cluster: Key) -> tuple[Pend
     """Return the cluster's unanswered requests. If an access review fails, its request waits for the next pass."""
     pending = []
     for request in caches.login_requests():
-        wish = request.wish
-        if wish is None or wish[0] != cluster or request.is_answered:
+        cluster_and_verifier = request.cluster_and_verifier
+        if cluster_and_verifier is None or cluster_and_verifier[0] != cluster or request.is_answered:
             continue
         try:
             allowed = await _may(kube, request, cluster, "create", "login")
@@ -32,7 +32,7 @@ async def pending_logins(kube: Kube, caches: Caches, cluster: Key) -> tuple[Pend
                 request=request.metadata.name,
                 resource_version=request.metadata.resource_version,
                 user=request.spec.username,
-                verifier=wish[1],
+                verifier=cluster_and_verifier[1],
                 created=request.metadata.creation_timestamp or "",
                 allowed=allowed,
                 edits=edits,

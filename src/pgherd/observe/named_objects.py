@@ -148,7 +148,7 @@ class NamedObjectsReader:
         return await self._known(SECRETS.at(namespace, name), lambda found: found.data, CERTIFICATE)
 
     async def _pod_configmap(self, namespace: str, name: str) -> Mapping[str, str] | Unknown | None:
-        """In the named or the operator's namespace, else in that of the cluster."""
+        """Search the named or the operator's namespace first, then the cluster's."""
         if not name:
             return None
         data = await self._data(*namespaced(name, self._namespace))
@@ -161,7 +161,7 @@ class NamedObjectsReader:
         }
 
     async def _role_source(self, name: str) -> RoleSource:
-        """Without a namespace: the operator's, then ``default``."""
+        """If no namespace is named, search the operator's and then ``default``."""
         try:
             places = dict.fromkeys(namespaced(name, fallback) for fallback in (self._namespace, "default"))
         except ValueError:

@@ -15,7 +15,7 @@ from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluste
 from pgherd.facts.unknown import Unknown
 
 _PRIMARY = frozenset({"primary", "master", "promoted"})
-"""How members call themselves where ``GET /cluster`` says ``leader``."""
+"""The roles that a member reports for itself when ``GET /cluster`` says ``leader``."""
 
 _LEADING = (MemberRole.LEADER, MemberRole.STANDBY_LEADER)
 

@@ -170,9 +170,9 @@ class PatroniClient:
     async def _check(self, method: str, path: str, answer: aiohttp.ClientResponse) -> None:
         if 200 <= answer.status < 300:
             return
-        words = " ".join((await answer.text(errors="replace")).split())[:500] or answer.reason
+        message = " ".join((await answer.text(errors="replace")).split())[:500] or answer.reason
         raise PatroniError(
-            f"Patroni {self._base}: {method} {path} refused ({answer.status}): {words}", code=answer.status
+            f"Patroni {self._base}: {method} {path} refused ({answer.status}): {message}", code=answer.status
         )
 
     def _unreachable(self, method: str, path: str, error: Exception) -> Unreachable:

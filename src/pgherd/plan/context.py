@@ -59,7 +59,7 @@ def build_context(
         declared=declared(observed.statefulset),
         source_address=observed.source_cluster.address,
         clone_secret=observed.source_cluster.clone_secret,
-        has_former_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
+        has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
     bare = with_held_parameters(observed, bare)

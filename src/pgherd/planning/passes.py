@@ -66,7 +66,7 @@ class PlannedPass:
     superuser: Credential | None = None
 
     @property
-    def wanted(self) -> int | None:
+    def desired_members(self) -> int | None:
         """The desired number of members, or None if unknown."""
         return replica_count(self.context) if self.context else None
 
@@ -99,7 +99,7 @@ class PlannedPass:
 
     @property
     def database(self) -> Address | None:
-        """Where a superuser can write, if a leader is known."""
+        """Return the address at which a superuser can write, if a leader is known."""
         return superuser_address(self.observed, self.context) if self.context else None
 
     @property
@@ -128,7 +128,9 @@ class PlannedPass:
         """Collect the facts from which the status is derived."""
         resource = self.observed.resource
         previous: Mapping[str, Any] = read_status(resource) if resource is not None else {}
-        return StatusFacts(self.observed, self.plan, self.wanted, failures, self.unhandled, previous, self.advice)
+        return StatusFacts(
+            self.observed, self.plan, self.desired_members, failures, self.unhandled, previous, self.advice
+        )
 
 
 def is_deleting(observed: Observed) -> bool:

@@ -82,20 +82,22 @@ def read_grants(grants: Sequence[Grant], rows: Iterable[Any]) -> dict[Grant, Gra
 
 def grant(place: Grant, privileges: Iterable[str], creators: Iterable[str]) -> Iterator[sql.Composed]:
     """Grant privileges on ``place`` and on future objects of ``creators``. Run in one transaction."""
-    words, role = _listed(privileges), sql.Identifier(place.role)
-    yield from _by_default(place, creators, sql.SQL("GRANT {} ON {} TO {}").format(words, _LATER[place.kind], role))
-    yield sql.SQL("GRANT {} ON {} TO {}").format(words, _object(place, place.name), role)
+    keywords, role = _listed(privileges), sql.Identifier(place.role)
+    yield from _by_default(place, creators, sql.SQL("GRANT {} ON {} TO {}").format(keywords, _LATER[place.kind], role))
+    yield sql.SQL("GRANT {} ON {} TO {}").format(keywords, _object(place, place.name), role)
 
 
 def revoke(
     place: Grant, privileges: Iterable[str], creators: Iterable[str], keeps: Iterable[str]
 ) -> Iterator[sql.Composed]:
     """Undo :func:`grant`, except on the tables in ``keeps``. Run in one transaction."""
-    words, role = _listed(privileges), sql.Identifier(place.role)
-    yield from _by_default(place, creators, sql.SQL("REVOKE {} ON {} FROM {}").format(words, _LATER[place.kind], role))
-    yield sql.SQL("REVOKE {} ON {} FROM {}").format(words, _object(place, place.name), role)
+    keywords, role = _listed(privileges), sql.Identifier(place.role)
+    yield from _by_default(
+        place, creators, sql.SQL("REVOKE {} ON {} FROM {}").format(keywords, _LATER[place.kind], role)
+    )
+    yield sql.SQL("REVOKE {} ON {} FROM {}").format(keywords, _object(place, place.name), role)
     for name in keeps:
-        yield sql.SQL("GRANT {} ON {} TO {}").format(words, _object(place, name), role)
+        yield sql.SQL("GRANT {} ON {} TO {}").format(keywords, _object(place, name), role)
 
 
 def _by_default(place: Grant, creators: Iterable[str], change: sql.Composed) -> Iterator[sql.Composed]:

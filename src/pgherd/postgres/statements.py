@@ -73,12 +73,12 @@ def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:
         yield set_role_setting(step.role, name, value)
 
 
-def retire_login(role: str, name: str, moment: str) -> tuple[sql.Composed, ...]:
+def retire_login(role: str, name: str, left_at: str) -> tuple[sql.Composed, ...]:
     """Disable the login, record the time in a setting, and rename the role. Run in one transaction."""
     renamed = sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(role), sql.Identifier(name))
     return (
         alter_role(role, ("NOLOGIN",), None),
-        set_role_setting(role, LEFT, moment),
+        set_role_setting(role, LEFT, left_at),
         *([renamed] if name != role else []),
     )
 
@@ -113,7 +113,7 @@ def alter_database_owner(name: str, owner: str) -> sql.Composed:
 
 
 def close_schema(schema: str, intruders: Iterable[str]) -> Iterator[sql.Composed]:
-    """Take a schema from roles that own it or may create in it: they could drop what is there and make their own."""
+    """Take a schema from roles that own it or may create in it, because they could replace its objects."""
     for number, intruder in enumerate(intruders):
         if not number:
             yield sql.SQL("ALTER SCHEMA {} OWNER TO CURRENT_USER").format(sql.Identifier(schema))

@@ -70,7 +70,7 @@ _POOLERS: tuple[tuple[str, str, Callable[[RunningPooler], int]], ...] = (
     (
         "pgherd_cluster_pooler_pods_wanted",
         "Desired number of pods of a connection pooler.",
-        lambda pooler: pooler.wanted,
+        lambda pooler: pooler.desired,
     ),
 )
 _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (

@@ -84,7 +84,7 @@ class Reading:
 
     @property
     def volumes(self) -> Mapping[str, float]:
-        """How much of its volume each member has used, from 0 to 1, where it says so."""
+        """Return each member's used share of its volume, from 0 to 1, if it reports one."""
         said = {member.name: data_volume(member) for member in self.patroni.members}
         return {name: volume.used / 100 for name, volume in said.items() if volume is not None}
 

@@ -38,7 +38,7 @@ class Exposition:
     requests: Counter[tuple[str, int]]
 
     async def texts(self) -> AsyncIterator[bytes]:
-        """In Prometheus' text format."""
+        """Render the metrics in Prometheus' text format."""
         for family in self._operator():
             for piece in pieces(family):
                 yield piece

@@ -63,17 +63,17 @@ class Access:
 
 def access(ctx: Context) -> Access:
     """Build the access table of a cluster."""
-    wanted = desired_roles(ctx)
+    desired = desired_roles(ctx)
     secrets = {secret.role: f"{secret.namespace}/{secret.name}" for secret in role_secrets(ctx)}
-    roles = sorted(wanted.roles.values(), key=lambda role: ("LOGIN" not in role.flags, role.name))
+    roles = sorted(desired.roles.values(), key=lambda role: ("LOGIN" not in role.flags, role.name))
     logins = [role for role in roles if "LOGIN" in role.flags]
-    inside = {role.name: _groups(role, wanted.roles) for role in logins}
+    inside = {role.name: _groups(role, desired.roles) for role in logins}
     superusers = tuple(role.name for role in logins if "SUPERUSER" in role.flags)
     ordinary = {name: groups for name, groups in inside.items() if name not in superusers}
     grants = ctx.postgresql.spec.grants or ()
     databases = [
         _database(database, ordinary, [_grant(grant) for grant in grants if grant.database == database.name])
-        for database in desired_databases(ctx, wanted).databases
+        for database in desired_databases(ctx, desired).databases
     ]
     rows = [
         RoleRow(

@@ -93,8 +93,8 @@ def changes(before: Object | None, manifest: Mapping[str, Any]) -> tuple[Differe
 
 def compared(draft: Draft, present: Object) -> Draft:
     """Add a warning if the draft would shrink the current volume. The other changes still apply."""
-    size, wanted = (_volume_size(manifest) for manifest in (present, draft.manifest or {}))
-    if size is None or wanted is None or wanted >= size:
+    size, requested = (_volume_size(manifest) for manifest in (present, draft.manifest or {}))
+    if size is None or requested is None or requested >= size:
         return draft
     path = "spec.volume.size"
     text = f"{path}: Kubernetes cannot shrink a volume that has grown to {present['spec']['volume']['size']}; "
@@ -111,8 +111,8 @@ def _volume_size(manifest: Mapping[str, Any]) -> Fraction | None:
 
 
 def _line(path: str) -> int:
-    word = path.partition(",")[0].removeprefix("line ")
-    return int(word) if word.isdigit() else 1
+    number = path.partition(",")[0].removeprefix("line ")
+    return int(number) if number.isdigit() else 1
 
 
 def _without(mapping: Mapping[str, Any], key: str) -> dict[str, Any]:

@@ -24,44 +24,44 @@ class Clock:
     def zone(self) -> tzinfo:
         return self.now.tzinfo or UTC
 
-    def local(self, moment: datetime) -> datetime:
+    def local(self, timestamp: datetime) -> datetime:
         """Convert to the user's time zone."""
-        return moment.astimezone(self.zone)
+        return timestamp.astimezone(self.zone)
 
-    def minute(self, moment: datetime) -> str:
+    def minute(self, timestamp: datetime) -> str:
         """Format as ``17 Dec 14:05``, with the year unless it is the current one."""
-        local = self.local(moment)
+        local = self.local(timestamp)
         return f"{local:%d %b %H:%M}" if local.year == self.now.year else f"{local:%d %b %Y %H:%M}"
 
-    def second(self, moment: datetime) -> str:
+    def second(self, timestamp: datetime) -> str:
         """``14:05:09``."""
-        return f"{self.local(moment):%H:%M:%S}"
+        return f"{self.local(timestamp):%H:%M:%S}"
 
-    def written(self, moment: datetime) -> str:
+    def written(self, timestamp: datetime) -> str:
         """Format for input, as ``2026-12-17 14:05:09``, with the offset if the time is ambiguous."""
-        local = self.local(moment)
-        return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.is_ambiguous(moment) else ''}"
+        local = self.local(timestamp)
+        return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.is_ambiguous(timestamp) else ''}"
 
     def localize(self, sentence: str) -> str:
         """Convert the UTC timestamps in an operator message to the user's time zone."""
         return _TIME.sub(lambda hit: self.minute(datetime.fromisoformat(hit[0])), sentence)
 
-    def utc(self, moment: datetime) -> str:
+    def utc(self, timestamp: datetime) -> str:
         """Format in UTC, for comparison with logs."""
-        return f"{moment.astimezone(UTC):%d %b %H:%M:%S} UTC"
+        return f"{timestamp.astimezone(UTC):%d %b %H:%M:%S} UTC"
 
-    def is_ambiguous(self, moment: datetime) -> bool:
+    def is_ambiguous(self, timestamp: datetime) -> bool:
         """True if the local time is ambiguous because the clocks go back."""
-        local = self.local(moment)
+        local = self.local(timestamp)
         return local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset()
 
     def read(self, text: str) -> datetime:
         """Parse a time. The date defaults to today. Raises PgherdError for invalid input."""
         return read_time(text.strip(), self.now)
 
-    def ago(self, moment: datetime) -> str:
+    def ago(self, timestamp: datetime) -> str:
         """``4 s ago``, ``12 min ago``, ``3 h ago``, ``5 days ago``."""
-        return f"{span(self.now - moment)} ago"
+        return f"{span(self.now - timestamp)} ago"
 
 
 def span(length: timedelta) -> str:

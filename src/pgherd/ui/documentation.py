@@ -1,4 +1,4 @@
-"""The project's own documentation in the console, so that help is there without the internet.
+"""Serves the manual in the console, so that it is available offline.
 
 The pages are the Markdown files of ``docs``, which come along with the package; nothing has to be built. Their order is
 that of the site (``zensical.toml``).

@@ -55,7 +55,7 @@ def _node(node: yaml.Node | None, path: Sequence[str]) -> yaml.Node | None:
 
 
 def _scalar(value: Any) -> str:
-    """As YAML writes it on one line: a text that looks like a number gets quotes."""
+    """Format a value as one line of YAML. A string that resembles a number is quoted."""
     return str(dump(value, default_flow_style=True, width=10**6)).removesuffix("\n").removesuffix("\n...")
 
 

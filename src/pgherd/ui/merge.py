@@ -24,11 +24,11 @@ class Rebased:
 
 def rebase(begun: Spec, edited: Spec, present: Spec) -> Rebased:
     """Apply the difference between ``begun`` and ``edited`` to ``present``."""
-    wish = merge_patch(begun, edited)
-    spec = _applied(present, wish)
+    changes = merge_patch(begun, edited)
+    spec = _applied(present, changes)
     collisions = tuple(
         path
-        for path, keys in _leaves(wish)
+        for path, keys in _leaves(changes)
         if _at(present, keys) != _at(begun, keys) and _at(present, keys) != _at(edited, keys)
     )
     return Rebased(spec, merge_patch(present, spec), collisions)

@@ -122,7 +122,7 @@ class PageRequest:
         return default
 
     async def places(self) -> Places:
-        """Where :meth:`rows` come from."""
+        """Return the namespaces that :meth:`rows` covers."""
         everywhere = await self.console.permissions.allowed(self.person, self.kube, SEE)
         return Places(self.console.changes.namespaces, everywhere)
 

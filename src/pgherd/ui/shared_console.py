@@ -77,7 +77,7 @@ class SharedSettings:
 
     @property
     def origins(self) -> Mapping[str, str]:
-        """For :class:`Access`."""
+        """Return host → origin, for :class:`Access`."""
         return {self.origin.partition("://")[2]: self.origin}
 
 

@@ -62,8 +62,8 @@ def timeline(
     margin = max((last - first) * MARGIN, timedelta(seconds=30))
     start, end = first - margin, last + margin
 
-    def place(moment: datetime) -> float:
-        return round(100 * ((moment - start) / (end - start)), 2)
+    def place(target_time: datetime) -> float:
+        return round(100 * ((target_time - start) / (end - start)), 2)
 
     def span(kind: str, begin: datetime, until: datetime) -> Mark:
         label = f"{clock.minute(begin)} to {clock.minute(until)}"
@@ -99,7 +99,7 @@ def ticks(start: datetime, end: datetime, clock: Clock) -> Iterable[tuple[dateti
     return marks
 
 
-def base_of(content: ArchiveContent, moment: datetime) -> datetime | None:
-    """Return the end time of the base backup that a restore to ``moment`` starts from."""
+def base_of(content: ArchiveContent, target_time: datetime) -> datetime | None:
+    """Return the end time of the base backup that a restore to ``target_time`` starts from."""
     finished = [datetime.fromisoformat(backup["finished"]) for backup in content.backups]
-    return max((time for time in finished if time <= moment), default=None)
+    return max((time for time in finished if time <= target_time), default=None)

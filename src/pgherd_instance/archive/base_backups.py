@@ -37,7 +37,7 @@ from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgherd_instance.archive import archive_status
 from pgherd_instance.config.environment import is_on
-from pgherd_instance.main.backup_timer import WANTED
+from pgherd_instance.main.backup_timer import PENDING
 from pgherd_instance.server import connection
 
 logger = logging.getLogger(__name__)
@@ -103,7 +103,7 @@ def main(arguments: Sequence[str]) -> int:
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
             archive_status.record_failure(data, error, request)
-        if archive_status.requested(data) or (status == 0 and (data.parent / WANTED).exists()):
+        if archive_status.requested(data) or (status == 0 and (data.parent / PENDING).exists()):
             # A request that arrived during this backup needs another one.
             next_check = datetime.now(UTC)
         if options.next:
@@ -124,7 +124,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
     )
     plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
-    marker = connection.data().parent / WANTED
+    marker = connection.data().parent / PENDING
     at_once, began = now or bool(request) or marker.exists(), time.time()
     if plan.make or at_once:
         try:

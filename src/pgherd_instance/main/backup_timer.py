@@ -17,7 +17,7 @@ from pathlib import Path
 VARIABLE = "PGHERD_WAL_ENVIRONMENT"
 """Variable that points to the directory with the archive's variables. Unset without an archive."""
 
-WANTED = "archiver/backup-wanted"
+PENDING = "archiver/backup-wanted"
 REQUESTED = "archiver/backup-requested"
 
 
@@ -41,7 +41,7 @@ class BackupTimer:
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         directory = os.environ.get(VARIABLE, "")
         self._directory = Path(directory) if directory else None
-        self._markers = (data.parent / WANTED, data.parent / REQUESTED)
+        self._markers = (data.parent / PENDING, data.parent / REQUESTED)
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
 

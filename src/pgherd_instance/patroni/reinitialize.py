@@ -107,8 +107,8 @@ def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
 def is_archived(postgresql: Any, command: str, name: str) -> bool:
     """Return True if ``restore_command`` can fetch the segment. The download goes to an unused name in ``pg_wal``."""
     file = Path(postgresql.wal_dir) / "pgherd-is-it-archived"
-    words = {"%p": shlex.quote(str(file)), "%f": name, "%r": name, "%%": "%"}
-    text = re.sub("%[pfr%]", lambda place: words[place[0]], command)
+    placeholders = {"%p": shlex.quote(str(file)), "%f": name, "%r": name, "%%": "%"}
+    text = re.sub("%[pfr%]", lambda place: placeholders[place[0]], command)
     status = postgresql.cancellable.call(["sh", "-c", text])
     file.unlink(missing_ok=True)
     return bool(status == 0)

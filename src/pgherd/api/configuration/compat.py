@@ -87,7 +87,7 @@ def to_crd(
         section[option.key] = text
     _keep_absent_sections_absent(config, body)
     losses += [
-        Fault(fault.path, f"cannot be written in this form: {fault.problem}", fault.cure)
+        Fault(fault.path, f"cannot be written in this form: {fault.problem}", fault.fix)
         for fault in check(structural(OperatorConfiguration, described=False), body)
     ]
     losses += _round_trip_losses(config, body, {fault.path for fault in losses})
@@ -201,7 +201,7 @@ def unhandled_options(config: OperatorConfiguration) -> list[Fault]:
     for path, option in all_options().items():
         gap = gap_of_option(path)
         is_set = config.origins.get(path) is Origin.GIVEN and not _is_filled_in(config, option)
-        if gap is not None and gap.is_wanted(config) and is_set and value_of(config, path):
+        if gap is not None and gap.is_enabled(config) and is_set and value_of(config, path):
             out.append(Fault(path, gap.missing))
     return out
 

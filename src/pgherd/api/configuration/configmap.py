@@ -179,7 +179,7 @@ def _flat(fault: Fault) -> Fault:
     """A path of the model (``kubernetes.pod_role_label``) as the key of this form."""
     section, _, key = fault.path.partition(".")
     path = key if key and section in OperatorConfiguration.model_fields else fault.path
-    return Fault(f"data.{path}", fault.problem, fault.cure, fault.value)
+    return Fault(f"data.{path}", fault.problem, fault.fix, fault.value)
 
 
 def _limits(config: OperatorConfiguration) -> list[Fault]:

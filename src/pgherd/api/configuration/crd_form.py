@@ -76,7 +76,7 @@ class RawConfiguration:
     origins: dict[str, Origin]
 
     def nested(self) -> dict[str, Any]:
-        """In the shape of the model."""
+        """Return the options in the shape of the model."""
         return {**self.values.get("", {}), **{name: keys for name, keys in self.values.items() if name}}
 
 
@@ -103,7 +103,7 @@ def parse_operator_configuration(obj: Mapping[str, Any]) -> OperatorConfiguratio
     if not isinstance(configuration, Mapping):
         raise ManifestError(subject, [Fault("configuration", "must be an object", "write a mapping (key: value)")])
     refused = [
-        Fault(f"configuration.{fault.path}", fault.problem, fault.cure, fault.value)
+        Fault(f"configuration.{fault.path}", fault.problem, fault.fix, fault.value)
         for fault in check(structural(OperatorConfiguration, described=False), dict(configuration))
     ]
     faults = type_faults(obj, KIND) + refused

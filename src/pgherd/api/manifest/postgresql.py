@@ -70,12 +70,12 @@ class Postgresql(ApiModel):
     @property
     def state(self) -> str:
         """``PostgresClusterStatus``, empty when never handled (spec api 2.8)."""
-        word = self.status.get("PostgresClusterStatus", "")
-        return word if isinstance(word, str) else ""
+        summary = self.status.get("PostgresClusterStatus", "")
+        return summary if isinstance(summary, str) else ""
 
 
 def subject_of(obj: object, kind: str = KIND) -> str:
-    """How to name an object in a message, however broken it is: ``postgresql default/acid-minimal-cluster``."""
+    """Name an object for a message, even a malformed one: ``postgresql default/acid-minimal-cluster``."""
     metadata = obj.get("metadata") if isinstance(obj, Mapping) else None
     if not isinstance(metadata, Mapping) or not isinstance(metadata.get("name"), str):
         return f"{kind} without a name"

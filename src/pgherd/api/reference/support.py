@@ -33,7 +33,7 @@ class Gap:
     switches: tuple[str, ...] = ()
     """Options that turn it on. While all of them are off, nothing that is set asks for it."""
 
-    def is_wanted(self, config: OperatorConfiguration) -> bool:
+    def is_enabled(self, config: OperatorConfiguration) -> bool:
         """True if the configuration enables the feature, or if the feature has no switch."""
         return not self.switches or any(value_of(config, path) not in _OFF for path in self.switches)
 

@@ -44,7 +44,7 @@ class LocalCluster:
         return int(self.resource["spec"].get("numberOfInstances") or 0)
 
     @property
-    def word(self) -> str:
+    def summary(self) -> str:
         return str((self.resource.get("status") or {}).get("PostgresClusterStatus", ""))
 
     def condition(self, kind: str) -> Mapping[str, Any]:
@@ -67,7 +67,7 @@ class LocalCluster:
         all_follow = (
             len(rows) == self.desired and all(_follows(row) for row in rows) and self.members.leader is not None
         )
-        return self.word == "Running" and ready.get("status") == "True" and current and all_follow
+        return self.summary == "Running" and ready.get("status") == "True" and current and all_follow
 
     @property
     def settled(self) -> bool:
@@ -87,8 +87,8 @@ class LocalCluster:
             return f"{self.name} is ready"
         rows = [" ".join(filter(None, (row.name, row.role, _state(row)))) for row in self.members.rows]
         rows += [f"{row.name} {row.pods} {row.note}".strip() for row in self.poolers]
-        state = ", ".join(rows) or self.word or "waiting for the operator"
-        failed = self.condition("Degraded").get("message", "") if self.word in FAILED else ""
+        state = ", ".join(rows) or self.summary or "waiting for the operator"
+        failed = self.condition("Degraded").get("message", "") if self.summary in FAILED else ""
         return f"{self.name}: {state}" + (f" ({failed})" if failed else "")
 
 

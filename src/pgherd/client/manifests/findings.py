@@ -161,7 +161,7 @@ def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:
 def _placed(fault: Fault, prefix: str) -> Fault:
     """Rewrite an option's path for the configuration format in use."""
     path = fault.path if prefix == "configuration." else fault.path.rpartition(".")[2]
-    return Fault(prefix + path, fault.problem, fault.cure, fault.value)
+    return Fault(prefix + path, fault.problem, fault.fix, fault.value)
 
 
 def _unknown_options(data: Mapping[str, Any]) -> list[Fault]:

@@ -84,8 +84,8 @@ async def require_disk_space(target: Server, size: int) -> None:
     directory = await target.ask("SELECT to_json(pg_catalog.current_setting('data_directory'))")
     command = Command(["df", "-Pk", directory], CONTAINER)
     done = await execute(target.session.kube, PODS.at(target.session.namespace, target.pod), command)
-    words = done.stdout.decode().splitlines()[-1].split() if not done.exit_code else []
-    free = int(words[3]) * 1024 if len(words) > 3 and words[3].isdigit() else None
+    message = done.stdout.decode().splitlines()[-1].split() if not done.exit_code else []
+    free = int(message[3]) * 1024 if len(message) > 3 and message[3].isdigit() else None
     if free is not None and free < size * SPARE:
         raise PgherdError(
             f"the volume of {target.pod} has {readable(free)} free, but copying {readable(size)} needs "
@@ -111,8 +111,8 @@ async def copy(source: Server, target: Server, dump: Sequence[str], first: str =
     )
     for ended, pod in ((done.target, target.pod), (done.source, source.pod)):
         if ended is not None and ended.exit_code:
-            words = ended.stderr.decode("utf-8", "replace").strip()
-            raise PgherdError(f"nothing was changed, because {pod} refused: {words}")
+            message = ended.stderr.decode("utf-8", "replace").strip()
+            raise PgherdError(f"nothing was changed, because {pod} refused: {message}")
     if done.source is None:
         raise PgherdError(f"nothing was changed: psql in {target.pod} ended before it had read everything")
     return done.size

@@ -72,12 +72,12 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
     desired = at_path(resource, ".spec.postgresql.version") or ""
     conditions = conditions_of(resource)
     status = resource.get("status")
-    word = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
+    summary = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
     scheduled = members.view.scheduled_switchover if isinstance(members.view, PatroniCluster) else None
     patroni = sorted({row.patroni for row in members.rows if row.patroni})
     return {
         "cluster": {
-            "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else word,
+            "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
             "now": _trouble(members),
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",

@@ -41,9 +41,9 @@ async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow
     own = tuple(
         PoolerRow(
             name=pooler.name,
-            pods=f"{pooler.ready}/{pooler.wanted}",
+            pods=f"{pooler.ready}/{pooler.desired}",
             address=addresses.get(pooler.name, ""),
-            note=pooler.trouble or ("starting" if pooler.starting and pooler.ready < pooler.wanted else ""),
+            note=pooler.trouble or ("starting" if pooler.starting and pooler.ready < pooler.desired else ""),
             starting=pooler.starting and not pooler.trouble,
         )
         for pooler in running_poolers(deployments, pods)

@@ -36,7 +36,7 @@ is withheld, because a client could otherwise reuse an existing server connectio
 
 @dataclass(frozen=True)
 class DesiredLookup:
-    """In every database: the function in ``schema``, for ``role``."""
+    """The lookup function that every database needs in ``schema``, for ``role``."""
 
     schema: str
     role: str

@@ -160,10 +160,10 @@ def _roles(roles: RoleSet, admin: str, path: tuple[str, ...]) -> Iterator[Prepar
 
 
 def _schemas(database: str, options: Section, taken: frozenset[str], faults: list[Fault]) -> Iterator[PreparedSchema]:
-    for name, wishes in sorted((options.schemas or {_DEFAULT_SCHEMA: SchemaSection()}).items()):
+    for name, schema_options in sorted((options.schemas or {_DEFAULT_SCHEMA: SchemaSection()}).items()):
         path = path_of(("spec", "preparedDatabases", database, "schemas", name))
-        with_roles = wishes.default_roles is not False
-        roles = RoleSet(f"{database}_{name}", bool(wishes.default_users)) if with_roles else None
+        with_roles = schema_options.default_roles is not False
+        roles = RoleSet(f"{database}_{name}", bool(schema_options.default_users)) if with_roles else None
         fault = _name_fault(path, name, "a schema name") or (_role_fault(path, roles, taken) if roles else None)
         if fault is None and (name.startswith("pg_") or name == "information_schema"):
             fault = Fault(path, "is skipped: the name belongs to PostgreSQL", "choose another name")

@@ -29,7 +29,7 @@ _LONGEST = 36500
 
 
 class Rotation(StrEnum):
-    """How a role rotates."""
+    """The rotation mode of a role."""
 
     NEW_LOGIN = "by a new login"
     IN_PLACE = "in place"

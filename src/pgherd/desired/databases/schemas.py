@@ -95,7 +95,7 @@ def _schema(database: PreparedDatabase, schema: PreparedSchema) -> DesiredSchema
 
 
 def _defaults(database: PreparedDatabase) -> Iterator[tuple[str, str, frozenset[DefaultPrivilege]]]:
-    """For each owner, in the whole database (no schema) and in each schema, what readers and writers get."""
+    """Return each owner's default privileges for readers and writers, per database and per schema."""
     everywhere = _privileges(database.roles, schemas=True)
     yield from ((owner, "", everywhere) for owner in database.roles.owners)
     for schema in database.schemas:

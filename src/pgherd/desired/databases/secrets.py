@@ -24,7 +24,7 @@ from pgherd.facts.secret_owner import CLUSTER
 
 
 class RoleOrigin(IntEnum):
-    """Where a role comes from, in ascending rank: of two with one name the higher wins (spec api 4.4)."""
+    """The origin of a role. If two roles have one name, the later origin wins (spec api 4.4)."""
 
     MANIFEST = 1
     INFRASTRUCTURE = 2

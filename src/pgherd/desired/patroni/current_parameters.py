@@ -59,7 +59,7 @@ def _local(configuration: str) -> Mapping[str, Any]:
 
 
 def _text(value: Any) -> str:
-    """As a manifest writes it: JSON's ``true`` is ``on``."""
+    """Format a value as in a manifest: JSON's ``true`` becomes ``on``."""
     if isinstance(value, bool):
         return "on" if value else "off"
     return str(value)

@@ -73,7 +73,7 @@ def _operator_environment(ctx: Context) -> Environment:
 
 
 def _dcs_environment(ctx: Context) -> Environment:
-    """Where Patroni keeps its state: the difference between the two Kubernetes modes is one variable."""
+    """Return the variables that select where Patroni keeps its state."""
     if ctx.config.etcd_host:
         return [variable("ETCD_HOST", ctx.config.etcd_host)]
     environment = [variable("DCS_ENABLE_KUBERNETES_API", "true")]

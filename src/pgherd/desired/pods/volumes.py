@@ -149,7 +149,7 @@ def _certificate_volumes(ctx: Context) -> list[Placement]:
 
 
 def _writable_directories(ctx: Context, placements: Sequence[Placement]) -> Iterator[Placement]:
-    """Where the image writes next to the data; the root file system of a restricted pod is read-only.
+    """Return the writable paths besides the data, because a restricted pod's root file system is read-only.
 
     ``/run`` holds passwords, so it is kept in memory. Directories that the manifest already mounts are skipped.
     """

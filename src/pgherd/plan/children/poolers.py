@@ -72,7 +72,7 @@ def _missing_pods(cluster: Cluster, role: ServiceRole) -> str:
         without = [one.name for one in cluster.observed.instances if container not in one.images or not one.ready]
         return f"PgBouncer does not run in {', '.join(without)} yet" if without else ""
     pooler = next((one for one in cluster.observed.poolers if one.name == name), None)
-    return "" if pooler is not None and pooler.ready >= pooler.wanted else "its pods are not ready yet"
+    return "" if pooler is not None and pooler.ready >= pooler.desired else "its pods are not ready yet"
 
 
 def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:

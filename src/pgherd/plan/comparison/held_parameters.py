@@ -53,6 +53,6 @@ def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
     except ManifestError:
         return faults
     for one in unusable:
-        fault = Fault(one.fault.path, one.fault.problem, f"{KEPT}; {one.fault.cure}", one.fault.value)
+        fault = Fault(one.fault.path, one.fault.problem, f"{KEPT}; {one.fault.fix}", one.fault.value)
         faults |= dict.fromkeys(one.names, fault)
     return faults

@@ -19,7 +19,7 @@ def plan_databases(cluster: Cluster) -> Iterator[Step | Blocked]:
     databases = desired_databases(cluster.context, roles)
     for fault in databases.faults:
         shown = f" ({fault.value})" if fault.value else ""
-        yield Blocked(fault.path, f"{fault.problem}{shown}; {fault.cure}")
+        yield Blocked(fault.path, f"{fault.problem}{shown}; {fault.fix}")
     if isinstance(cluster.observed.catalogs, Catalogs):
         yield from database_changes(databases, roles, cluster.observed.catalogs)
 

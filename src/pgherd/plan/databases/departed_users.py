@@ -73,7 +73,7 @@ def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
         reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,
         name=role.name if previous in catalogs.roles or len(previous.encode()) > 63 else previous,
-        moment=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
+        left_at=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
     )
 
 
@@ -85,12 +85,12 @@ def _listed(roles: list[RoleFacts]) -> str:
 def _in_the_last_hour(cluster: Cluster, catalogs: Catalogs) -> int:
     """Count the logins disabled in the last hour, using the times stored on their roles."""
     times = [role.settings[LEFT] for role in catalogs.roles.values() if LEFT in role.settings]
-    return sum(_age(cluster, moment) < timedelta(hours=1) for moment in times)
+    return sum(_age(cluster, left_at) < timedelta(hours=1) for left_at in times)
 
 
-def _age(cluster: Cluster, moment: str) -> timedelta:
+def _age(cluster: Cluster, left_at: str) -> timedelta:
     """Return the age of a timestamp. An invalid one has age zero, so it counts against the limit."""
     try:
-        return cluster.now - datetime.fromisoformat(moment)
+        return cluster.now - datetime.fromisoformat(left_at)
     except (TypeError, ValueError):
         return timedelta(0)

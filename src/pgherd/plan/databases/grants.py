@@ -35,7 +35,7 @@ def plan_grants(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the privileges. Unreadable catalogs are reported by the roles concern."""
     context, catalogs = cluster.context, cluster.observed.catalogs
     for fault in desired_grants(context).faults:
-        yield Blocked(fault.path, f"{fault.problem}; {fault.cure}")
+        yield Blocked(fault.path, f"{fault.problem}; {fault.fix}")
     if isinstance(catalogs, Catalogs):
         yield from grant_changes(context, catalogs, available_roles(cluster.roles, catalogs))
 

@@ -34,15 +34,15 @@ def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
 
 def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Catalogs) -> Step:
     name, rights, options = login_role(pending.user), rights_of(cluster.context, pending), cluster.config.teams_api
-    existing, moment = catalogs.roles.get(name), until.strftime("%Y-%m-%dT%H:%M:%SZ")
+    existing, expiry = catalogs.roles.get(name), until.strftime("%Y-%m-%dT%H:%M:%SZ")
     if existing is not None and existing.verifier == Verifier(pending.verifier.reveal()):
-        return _answer(cluster, pending, "Approved", f"{name} may log in until {moment}; {rights.why}")
+        return _answer(cluster, pending, "Approved", f"{name} may log in until {expiry}; {rights.why}")
     admin = options.team_admin_role if options.team_admin_role in catalogs.roles else ""
     return GiveLogin(
         reason=f"{pending.user} asks for a login, and Kubernetes allows it",
         role=name,
         verifier=pending.verifier,
-        until=moment,
+        until=expiry,
         superuser=rights.superuser,
         group=admin if rights.admin else "",
         taken=admin if existing is not None and existing.is_member_of(admin) and not rights.admin else "",

@@ -23,7 +23,7 @@ def plan_pooler_lookup(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the lookup function. Unreadable catalogs are reported by the roles concern."""
     lookup = desired_lookup(cluster.context)
     if isinstance(lookup, Fault):
-        yield Blocked(lookup.path, f"{lookup.problem} ({lookup.value}); {lookup.cure}")
+        yield Blocked(lookup.path, f"{lookup.problem} ({lookup.value}); {lookup.fix}")
     elif lookup is not None and isinstance(cluster.observed.catalogs, Catalogs):
         role = cluster.roles.roles.get(lookup.role)
         if role is not None and role.waits_for_secret and lookup.role not in cluster.observed.catalogs.roles:

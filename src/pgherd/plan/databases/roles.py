@@ -58,7 +58,7 @@ def plan_roles(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile all other roles. An invalid role is reported and does not block the rest."""
     roles, catalogs = cluster.roles, cluster.observed.catalogs
     for fault in roles.faults:
-        yield Blocked(fault.path, f"{fault.problem}; {fault.cure}")
+        yield Blocked(fault.path, f"{fault.problem}; {fault.fix}")
     if isinstance(catalogs, Catalogs):
         yield from (step for step in role_changes(roles, catalogs) if not _is_pod_login(roles, step))
     elif isinstance(catalogs, Unknown) and catalogs is not NOT_ASKED and not isinstance(catalogs, LoginRefused):

@@ -30,9 +30,10 @@ from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.roles import role_changes
+from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
 from pgherd.plan.databases.sql_steps import DropRole, HandOver, RoleStep
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import DrawLogin, Manifest, PatchObject, PublishLogin, Step
+from pgherd.plan.steps import Manifest, PatchObject, Step
 
 _LONGEST_NAME = 63
 
@@ -186,9 +187,9 @@ def _date(credential: Credential) -> datetime | None:
     return date if date.tzinfo else None
 
 
-def _text(moment: datetime) -> str:
+def _text(timestamp: datetime) -> str:
     """Format a time as the Zalando operator does: RFC 3339 in UTC, in whole seconds."""
-    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
+    return timestamp.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def _version(cluster: Cluster, secret: RoleSecret) -> str:

@@ -175,7 +175,7 @@ class RetireLogin(RoleStep):
     """
 
     name: str
-    moment: str
+    left_at: str
 
     def describe(self) -> str:
         renamed = f", and name it {self.name}" if self.name != self.role else ""

@@ -67,10 +67,10 @@ def _end(pod: Pod | None) -> datetime | None:
 
 def _time(text: str | None) -> datetime | None:
     try:
-        moment = datetime.fromisoformat(text or "")
+        timestamp = datetime.fromisoformat(text or "")
     except ValueError:
         return None
-    return moment if moment.tzinfo else None
+    return timestamp if timestamp.tzinfo else None
 
 
 def _may_move(observed: Observed, holder: str, kind: str, *, fast: bool) -> bool:

@@ -56,7 +56,7 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
         return failed(f"{name} is no longer running")
     # The operator may have crashed before it sent the request.
     is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > ACKNOWLEDGED_WITHIN
-    again = (_request(operation, instance),) if is_late and not archive.wanted else ()
+    again = (_request(operation, instance),) if is_late and not archive.backup_pending else ()
     progress = f": {archive.progress}" if archive.progress else ""
     return running(f"{name} is taking a full base backup{progress}", None, *again)
 

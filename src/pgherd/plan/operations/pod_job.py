@@ -32,7 +32,7 @@ def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> S
         member=leader.name,
         uid=leader.uid,
         target=arguments.get("to") or leader.server_version,
-        moment=arguments.get("at", ""),
+        target_time=arguments.get("at", ""),
         members=len(cluster.observed.instances),
         operation=operation.metadata.name,
         only_check=only_checks(operation),

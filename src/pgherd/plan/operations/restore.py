@@ -56,8 +56,8 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    moment, leader = operation.spec.arguments.get("at", ""), cluster.observed.leader
-    if not _has_zone(moment):
+    target_time, leader = operation.spec.arguments.get("at", ""), cluster.observed.leader
+    if not _has_zone(target_time):
         return failed("arguments.at must be a time with a time zone, such as 2026-12-31T14:05:00Z")
     if cluster.context.is_standby:
         return failed("a standby cluster has the data of its source; restore that, or promote this one first")

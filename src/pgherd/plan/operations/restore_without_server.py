@@ -94,11 +94,11 @@ def _take_over(cluster: Cluster, operation: PostgresOperation, taking: Operation
         return running(f"{member} is switching to the restored data", None, again)
     if leader is None or not leader.is_healthy:
         return running(f"{member} starts with the restored data")
-    moment, name = operation.spec.arguments["at"], cluster.observed.key.name
+    target_time, name = operation.spec.arguments["at"], cluster.observed.key.name
     if others := [instance.name for instance in cluster.observed.instances if not instance.is_healthy]:
-        return running(f"restored to {moment}; {', '.join(others)} is copying the data")
+        return running(f"restored to {target_time}; {', '.join(others)} is copying the data")
     back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
-    return succeeded(f"restored to {moment}; {back}")
+    return succeeded(f"restored to {target_time}; {back}")
 
 
 def _reachable(cluster: Cluster) -> list[Instance]:
@@ -107,8 +107,8 @@ def _reachable(cluster: Cluster) -> list[Instance]:
 
 
 def _beside(cluster: Cluster, operation: PostgresOperation, reason: str) -> str:
-    name, moment = cluster.observed.key.name, operation.spec.arguments["at"]
-    return f"{reason}. To fix: pgherd restore {name} --at {moment} restores into a new cluster"
+    name, target_time = cluster.observed.key.name, operation.spec.arguments["at"]
+    return f"{reason}. To fix: pgherd restore {name} --at {target_time} restores into a new cluster"
 
 
 def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, *, only_check: bool) -> StartUpgrade:
@@ -118,7 +118,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, *, 
         member=member.name,
         uid=member.uid,
         target=cluster.postgresql.spec.postgresql.version,
-        moment=operation.spec.arguments["at"],
+        target_time=operation.spec.arguments["at"],
         members=len(cluster.observed.instances),
         operation=f"{operation.metadata.name}{FIRST if only_check else ''}",
         only_check=only_check,

@@ -126,7 +126,7 @@ class StartUpgrade(_PodStep):
     """Start the job that checks and upgrades the primary to version ``target``. It runs once per ``operation``.
 
     * ``rollback``: a replica keeps the previous data.
-    * ``moment``: restore to this point in time from the archive instead of upgrading.
+    * ``target_time``: restore to this point in time from the archive instead of upgrading.
     * ``logical``: replicate logically to the new version until a :class:`TakeOver`.
     * ``no_server``: no server is running, so the restored data waits for a :class:`NameData`.
     """
@@ -136,7 +136,7 @@ class StartUpgrade(_PodStep):
     operation: str
     only_check: bool = False
     rollback: bool = True
-    moment: str = ""
+    target_time: str = ""
     logical: bool = False
     no_server: bool = False
 
@@ -146,12 +146,12 @@ class StartUpgrade(_PodStep):
         return Impact.NONE if is_silent else Impact.RESTART_PRIMARY
 
     def describe(self) -> str:
-        if self.moment and self.only_check:
-            return f"check whether the data of {self.moment} can be restored in {self.member}"
+        if self.target_time and self.only_check:
+            return f"check whether the data of {self.target_time} can be restored in {self.member}"
         if self.no_server:
-            return f"restore the data of {self.moment} in {self.member}, next to the current data"
-        if self.moment:
-            return f"restore the data of {self.moment} in {self.member}, next to the current data, then swap them"
+            return f"restore the data of {self.target_time} in {self.member}, next to the current data"
+        if self.target_time:
+            return f"restore the data of {self.target_time} in {self.member}, next to the current data, then swap them"
         if self.only_check:
             return f"check whether {self.member} can be upgraded to PostgreSQL {self.target}"
         if self.logical:

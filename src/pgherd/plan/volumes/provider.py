@@ -31,7 +31,7 @@ LEAST_IOPS, LEAST_THROUGHPUT = 3000, 125
 
 
 @dataclass(frozen=True)
-class Wish:
+class VolumeSpec:
     """Desired volume settings: ``size`` in GiB, ``throughput`` in MB/s. Empty fields are left unchanged."""
 
     size: int
@@ -57,7 +57,7 @@ class AdjustVolume(Step):
     claim: str
     uid: str
     volume: str
-    wish: Wish
+    desired: VolumeSpec
     region: str
     pod: str = ""
 
@@ -66,7 +66,7 @@ class AdjustVolume(Step):
         return f"PersistentVolumeClaim/{self.claim}"
 
     def describe(self) -> str:
-        return f"adjust the volume of {self.subject} ({self.wish})"
+        return f"adjust the volume of {self.subject} ({self.desired})"
 
 
 def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -81,13 +81,13 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
         claim = cluster.observed.claims.get(name)
         if claim is None or name not in sizes or not claim.spec.volume_name:
             continue
-        wish = _grown(size, sizes[name]) if mode == "ebs" else _adjusted(cluster, size, sizes[name])
-        if wish is None or claim.metadata.annotations.get(ADJUSTED) == str(wish):
+        desired = _grown(size, sizes[name]) if mode == "ebs" else _adjusted(cluster, size, sizes[name])
+        if desired is None or claim.metadata.annotations.get(ADJUSTED) == str(desired):
             continue
         asked, _, later = claim.metadata.annotations.get(ASKED, "").partition(" ")
         if (seconds := _patience(asked, cluster.now, RECHECK_LATER if later else RECHECK)) > 0:
             if later:
-                yield Blocked(f"adjust the volume of PersistentVolumeClaim/{name} ({wish})", OPTIMIZES)
+                yield Blocked(f"adjust the volume of PersistentVolumeClaim/{name} ({desired})", OPTIMIZES)
             yield Wait(reason=f"AWS is modifying the volume of {name}", seconds=seconds)
             continue
         yield AdjustVolume(
@@ -96,24 +96,24 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
             claim=name,
             uid=claim.metadata.uid,
             volume=claim.spec.volume_name,
-            wish=wish,
+            desired=desired,
             region=cluster.config.aws_or_gcp.aws_region,
             pod=instance.name if mode == "ebs" else "",
         )
 
 
-def _grown(size: Size, present: int) -> Wish | None:
-    return Wish(size.gibibytes) if size.gibibytes > present else None
+def _grown(size: Size, present: int) -> VolumeSpec | None:
+    return VolumeSpec(size.gibibytes) if size.gibibytes > present else None
 
 
-def _adjusted(cluster: Cluster, size: Size, present: int) -> Wish | None:
+def _adjusted(cluster: Cluster, size: Size, present: int) -> VolumeSpec | None:
     """Return the desired settings; None if the manifest leaves them to the storage class."""
     volume = cluster.postgresql.spec.volume
     iops = volume.iops if volume.iops and volume.iops >= LEAST_IOPS else None
     throughput = volume.throughput if volume.throughput and volume.throughput >= LEAST_THROUGHPUT else None
     if not (volume.type or iops or throughput):
         return None
-    return Wish(max(size.gibibytes, present), volume.type or "", iops, throughput)
+    return VolumeSpec(max(size.gibibytes, present), volume.type or "", iops, throughput)
 
 
 def _patience(asked: str, now: datetime, pause: timedelta) -> float:

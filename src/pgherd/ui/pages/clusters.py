@@ -49,7 +49,7 @@ def _in_place(
     order += [row.path for row in first if row.path not in order][: PER_PAGE - len(order)]
     present = {row.path: row for row in rows}
     shown = [present[path] for path in order if path in present]
-    return shown, sum(row.path != wanted.path for row, wanted in zip(shown, first, strict=False))
+    return shown, sum(row.path != expected.path for row, expected in zip(shown, first, strict=False))
 
 
 def _number(text: str) -> int:

@@ -43,10 +43,10 @@ class Filter:
 async def logs(request: PageRequest) -> Page:
     """The last lines."""
     await find(request.session, request.key.name)
-    wanted, pods = _filter(request), await sources(request.session, request.key.name)
-    lines, silent = await last_lines(request.session, _chosen(wanted, pods), TAIL)
-    shown = wanted.of(lines)[-AT_FIRST:]
-    content = {"key": request.key, "lines": shown, "silent": silent, "sources": pods, "filter": wanted}
+    log_filter, pods = _filter(request), await sources(request.session, request.key.name)
+    lines, silent = await last_lines(request.session, _chosen(log_filter, pods), TAIL)
+    shown = log_filter.of(lines)[-AT_FIRST:]
+    content = {"key": request.key, "lines": shown, "silent": silent, "sources": pods, "filter": log_filter}
     return Page("logs.html", {**content, "all": len(lines)}, request.key, live=True)
 
 
@@ -55,8 +55,8 @@ async def new_lines(request: PageRequest) -> AsyncIterator[tuple[str, list[LogLi
 
     So a page that was away for a while misses nothing.
     """
-    wanted = _filter(request)
-    chosen = _chosen(wanted, await sources(request.session, request.key.name))
+    log_filter = _filter(request)
+    chosen = _chosen(log_filter, await sources(request.session, request.key.name))
     begin = asyncio.Event()
     gathered: list[LogLine] = []
 
@@ -69,14 +69,14 @@ async def new_lines(request: PageRequest) -> AsyncIterator[tuple[str, list[LogLi
     reading = asyncio.create_task(gather())
     try:
         lines, _ = await last_lines(request.session, chosen, TAIL)
-        yield "innerHTML", wanted.of(lines)[-AT_FIRST:]
+        yield "innerHTML", log_filter.of(lines)[-AT_FIRST:]
         shown, sent = set(lines), time.monotonic()
         gathered[:] = [line for line in gathered if line not in shown]
         while not reading.done() or gathered:
             await _either(begin, reading)
             await asyncio.sleep(GATHER)
             begin.clear()
-            fresh, gathered[:] = wanted.of(gathered), []
+            fresh, gathered[:] = log_filter.of(gathered), []
             if fresh or time.monotonic() > sent + BEAT:
                 yield "beforeend", fresh
                 sent = time.monotonic()
@@ -97,5 +97,5 @@ def _filter(request: PageRequest) -> Filter:
     return Filter(request.query("level"), request.query("text"), request.query("source"))
 
 
-def _chosen(wanted: Filter, pods: Mapping[str, str]) -> dict[str, str]:
-    return {pod: container for pod, container in pods.items() if wanted.source in ("", pod)}
+def _chosen(log_filter: Filter, pods: Mapping[str, str]) -> dict[str, str]:
+    return {pod: container for pod, container in pods.items() if log_filter.source in ("", pod)}

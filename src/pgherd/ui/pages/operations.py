@@ -50,20 +50,20 @@ async def operation(request: PageRequest) -> Page:
     word = request.http.path_params["action"]
     if word not in OPERATIONS:
         raise NotFound(f"there is no page {request.http.url.path}", code=404)
-    session, key, wanted = request.session, request.key, OPERATIONS[word]
+    session, key, action = request.session, request.key, OPERATIONS[word]
     await find(session, key.name)
-    value = request.query(wanted.argument) if wanted.argument else ""
-    choices = _choices(await read_members(session, key.name), wanted) if wanted.argument in ("to", "member") else []
-    content = {"key": key, "word": word, "operation": wanted, "value": value, "choices": choices}
+    value = request.query(action.argument) if action.argument else ""
+    choices = _choices(await read_members(session, key.name), action) if action.argument in ("to", "member") else []
+    content = {"key": key, "word": word, "operation": action, "value": value, "choices": choices}
     content["offers"] = await request.offers()
-    option = "--to " if wanted.argument == "to" else ""
+    option = "--to " if action.argument == "to" else ""
     content["command"] = " ".join(
         filter(None, (f"pgherd {word} {key.name}", value and option + value, f"-n {key.namespace}"))
     )
-    if wanted.needed and value not in choices:
+    if action.needed and value not in choices:
         return Page("operation.html", {**content, "steps": None}, key)
     manifest = requests.operation_manifest(
-        session, key.name, word.capitalize(), {wanted.argument: value} if value else {}
+        session, key.name, word.capitalize(), {action.argument: value} if value else {}
     )
     if request.http.method == "POST":
         await requests.request(session, key.name, manifest)
@@ -72,9 +72,9 @@ async def operation(request: PageRequest) -> Page:
     return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)
 
 
-def _choices(members: Members, wanted: Operation) -> list[str]:
+def _choices(members: Members, action: Operation) -> list[str]:
     """List the eligible members. The primary cannot be a switchover target or be rebuilt."""
-    replicas_only = wanted.argument == "to" or wanted.needed
+    replicas_only = action.argument == "to" or action.needed
     return [row.name for row in members.rows if not (replicas_only and row.leads)]
 
 

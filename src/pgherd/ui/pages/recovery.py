@@ -83,25 +83,25 @@ def _choice(
     }
 
 
-def _other(moment: datetime) -> datetime:
+def _other(target_time: datetime) -> datetime:
     """Return the other instant with the same ambiguous local time."""
-    naive = moment.replace(tzinfo=None, fold=0)
-    same = [naive.replace(tzinfo=moment.tzinfo, fold=fold) for fold in (0, 1)]
-    return same[0] if same[1].timestamp() == moment.timestamp() else same[1]
+    naive = target_time.replace(tzinfo=None, fold=0)
+    same = [naive.replace(tzinfo=target_time.tzinfo, fold=fold) for fold in (0, 1)]
+    return same[0] if same[1].timestamp() == target_time.timestamp() else same[1]
 
 
 async def restore(request: PageRequest) -> Page:
     """Show the plan for a new cluster or a temporary clone at the selected time."""
     form = await request.http.form()
-    moment, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
-    require(moment, await restorable_with(request.session, request.key.name, moment))
+    target_time, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
+    require(target_time, await restorable_with(request.session, request.key.name, target_time))
     resource = with_archived_version(await find(request.session, request.key.name), await request.archive())
     usual = name_of_copy(request.key.name, "-then")
     if "look" in form:
         chosen = default_clone_name(request.key.name) if name in ("", usual) else name
-        manifest = clone_manifest(resource, moment, chosen, request.clock.now + DEFAULT_TTL)
+        manifest = clone_manifest(resource, target_time, chosen, request.clock.now + DEFAULT_TTL)
     else:
-        manifest = restore_manifest(resource, moment, name or usual)
+        manifest = restore_manifest(resource, target_time, name or usual)
     draft = Draft(dump(manifest), manifest)
     return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 

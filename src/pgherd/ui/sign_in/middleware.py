@@ -54,11 +54,11 @@ class SignIn:
             session = await self._current(key)
             if session is not None:
                 return self._admission(key, session)
-            wanted = request.headers.get("accept", "")
-            if request.method in READING and streams.MEDIA_TYPE in wanted:
+            accept = request.headers.get("accept", "")
+            if request.method in READING and streams.MEDIA_TYPE in accept:
                 # Clear the content of an open page.
                 return Response(f"retry: {RETRY}\n{streams.event(ENDED_PAGE)}", media_type=streams.MEDIA_TYPE)
-            if request.method in READING and "text/html" in wanted:
+            if request.method in READING and "text/html" in accept:
                 return await self._leave(request)
         except Forbidden as error:
             # To switch accounts, the user must sign out at the issuer.

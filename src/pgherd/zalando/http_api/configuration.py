@@ -28,7 +28,7 @@ from pgherd.zalando.http_api.times import go_duration
 API_TOKEN = "PGHERD_API_TOKEN"
 """Environment variable with the token."""
 OPEN = "kubernetes.watched_namespace"
-"""The option that everybody may read."""
+"""The only option that can be read without the token."""
 INFRASTRUCTURE = 2
 """The Zalando operator's number for the origin of an infrastructure role."""
 

@@ -43,8 +43,8 @@ class LogLines(logging.Handler):
 
     def of(self, clusters: Iterable[Key], count: int) -> list[LogLine]:
         """The last lines about these clusters, oldest first."""
-        wanted = frozenset(clusters)
-        lines = [line for line in self._lines if line.cluster in wanted]
+        requested = frozenset(clusters)
+        lines = [line for line in self._lines if line.cluster in requested]
         return lines[-count:] if count else []
 
     def __enter__(self) -> LogLines:

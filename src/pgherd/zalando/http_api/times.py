@@ -14,9 +14,9 @@ def rfc3339(seconds: float) -> str:
     return go_time(datetime.fromtimestamp(seconds, UTC))
 
 
-def go_time(moment: datetime) -> str:
+def go_time(timestamp: datetime) -> str:
     """Format an aware datetime like :func:`rfc3339`."""
-    return moment.astimezone(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
+    return timestamp.astimezone(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
 
 
 def go_duration(value: timedelta) -> str:

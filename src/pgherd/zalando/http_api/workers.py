@@ -65,7 +65,7 @@ class Workers:
     count: int
 
     def of(self, cluster: Key) -> int:
-        """The number of the worker that looks after a cluster."""
+        """Return the number of the worker that handles a cluster."""
         return crc32(str(cluster).encode()) % self.count
 
     async def statuses(self) -> dict[str, Any]:

@@ -83,9 +83,9 @@ async def postgresql(request: PageRequest) -> Any:
 
 async def update(request: PageRequest) -> Any:
     """Answers with the manifest as the API server has it afterwards."""
-    wanted = (await _body(request)).get("spec") or {}
+    requested = (await _body(request)).get("spec") or {}
     resource = await _whole(request, POSTGRESQLS)
-    patch = {"spec": patch_of(wanted, resource["spec"])}
+    patch = {"spec": patch_of(requested, resource["spec"])}
     version = resource["metadata"]["resourceVersion"]
     return await request.kube.patch(POSTGRESQLS.whole().at(*request.key), patch, version=version)
 

@@ -44,17 +44,17 @@ CHECKS: Mapping[str, tuple[Callable[[Any], bool], str]] = {
 }
 
 
-def patch_of(wanted: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str, Any]:
+def patch_of(requested: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str, Any]:
     """Merge patch of the spec. Raises ManifestError with what cannot be used."""
     faults = [
-        Fault(f"spec.{path}", "cannot be used", cure, str(value))
-        for path, (fits, cure) in CHECKS.items()
-        if (value := at_path(wanted, path)) is not None and not fits(value)
+        Fault(f"spec.{path}", "cannot be used", fix, str(value))
+        for path, (fits, fix) in CHECKS.items()
+        if (value := at_path(requested, path)) is not None and not fits(value)
     ]
     if faults:
         raise ManifestError("the update", faults)
-    patch: dict[str, Any] = {field: True if wanted[field] else None for field in SWITCHES if field in wanted}
-    for path, value in _values(wanted):
+    patch: dict[str, Any] = {field: True if requested[field] else None for field in SWITCHES if field in requested}
+    for path, value in _values(requested):
         *above, last = path.split(".")
         place = patch
         for key in above:
@@ -64,9 +64,9 @@ def patch_of(wanted: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str,
     return patch
 
 
-def _values(wanted: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+def _values(requested: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
     for path in COPIED:
-        value = at_path(wanted, path)
+        value = at_path(requested, path)
         if value is not None:
             yield path, int(value) if path in ("volume.iops", "volume.throughput") else value
 
@@ -74,7 +74,7 @@ def _values(wanted: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
 def check_name(metadata: Mapping[str, Any]) -> None:
     """Validate a new cluster's name and namespace. Raises ManifestError."""
     if not NAME.fullmatch(str(metadata.get("name") or "")):
-        cure = "use at least three lowercase letters, digits or dashes, such as acid-shop"
-        raise ManifestError("the cluster", [Fault("metadata.name", "cannot be used", cure, str(metadata.get("name")))])
+        fix = "use at least three lowercase letters, digits or dashes, such as acid-shop"
+        raise ManifestError("the cluster", [Fault("metadata.name", "cannot be used", fix, str(metadata.get("name")))])
     if not metadata.get("namespace"):
         raise ManifestError("the cluster", [Fault("metadata.namespace", "is missing", "name one")])
