@@ -1,7 +1,7 @@
-"""pgherd's archive and its peers, each set up to do the same: lz4, as many processes, into the same kind of store.
+"""pgherd's archive and its peers, configured alike: lz4, the same number of processes, the same kind of store.
 
-pgBackRest is taken from the PATH or from ``PGBACKREST``, barman-cloud from the PATH or from ``BARMAN``, a folder with
-its programs. It knows object stores only, and pgBackRest speaks to them only through TLS, so all of them do.
+pgBackRest comes from the PATH or ``PGBACKREST``. barman-cloud comes from the PATH or the folder ``BARMAN``.
+barman-cloud supports only object stores, and pgBackRest requires TLS for them, so all tools use TLS.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from types import MappingProxyType
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).parents[1]
-# The helpers of the tests, and not benchmarks that are called like one of their folders.
+# Import the test helpers, not benchmarks with the same name as a test folder.
 sys.path[0] = str(ROOT / "tests")
 
 from archive.databases import Database  # noqa: E402
@@ -31,15 +31,17 @@ from pgarchive.archiver.settings import archive_command  # noqa: E402
 from pgarchive.full import Options  # noqa: E402
 
 PROCESSES = Options().threads
-"""For backups and restores. Of WAL ``THREADS`` files are sent at once."""
+"""Processes for backups and restores. WAL is sent ``THREADS`` files at a time."""
 OURS = "pgherd"
 Command = Sequence[object]
 
 
 @dataclass(frozen=True)
 class Tool:
-    """One with an empty archive, ready to work. ``archive`` is PostgreSQL's ``archive_command``; ``restore`` makes the
-    command that restores the newest backup into a folder."""
+    """A tool with an empty archive.
+
+    ``archive`` is its ``archive_command``. ``restore`` builds the command that restores the newest backup to a folder.
+    """
 
     archive: str
     full: Command
@@ -50,7 +52,7 @@ class Tool:
 
 @dataclass(frozen=True)
 class Place:
-    """``folder`` is the tool's own and empty; ``store`` has the variables of an object store, or is empty."""
+    """A tool's empty ``folder``, and in ``store`` the variables of an object store, if one is used."""
 
     database: Database
     folder: Path
@@ -69,7 +71,7 @@ def run(command: Command, variables: Mapping[str, str] = MappingProxyType({})) -
 
 @contextmanager
 def ours(place: Place) -> Iterator[Tool]:
-    """With an archiver that has just started, as pods have it."""
+    """Set up pgarchive with a newly started archiver, as in a pod."""
     data, environment, socket = place.database.data, place.folder / "environment", place.folder / "socket"
     (place.folder / "archive").mkdir()
     environment.mkdir()
@@ -94,7 +96,7 @@ def ours(place: Place) -> Iterator[Tool]:
 
 @contextmanager
 def pgbackrest(program: str, more: Mapping[str, object], place: Place) -> Iterator[Tool]:
-    """``more`` are settings besides those that all tools share."""
+    """Set up pgBackRest. ``more`` adds to the settings that all tools share."""
     folder, data = place.folder, place.database.data
     settings: dict[str, object] = {
         "repo1-path": folder / "repo",
@@ -158,7 +160,7 @@ def barman(programs: str, place: Place) -> Iterator[Tool]:
 
 
 def tools(*, remote: bool) -> dict[str, Start]:
-    """Ours, and the peers that are there."""
+    """Return pgarchive and the installed peers."""
     found: dict[str, Start] = {OURS: ours}
     if program := os.environ.get("PGBACKREST") or shutil.which("pgbackrest"):
         found["pgBackRest"] = partial(pgbackrest, program, {})

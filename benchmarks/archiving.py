@@ -1,12 +1,13 @@
-"""Backups, restores and archiving of WAL, beside pgBackRest and barman-cloud.
+"""Backups, restores and WAL archiving, compared with pgBackRest and barman-cloud.
 
     python benchmarks/archiving.py [--store folder|s3] [--megabytes 450] [--segments 32] [--rounds 3]
 
-One PostgreSQL with pgbench's tables. In each round every tool has an empty archive and does the same steps; they take
-turns at each step, and another one begins each round. A step is the command that a person or PostgreSQL would call,
-from its start to its end. Printed are medians of the times and of the ratios to ours, which are taken round by round:
-another's time by ours, so more than 1 is slower than ours. CPU is that of the command and its children, not of the
-server; it is left out for WAL, which our archiver sends, a process that stays.
+One PostgreSQL holds pgbench's tables. In each round, every tool starts with an empty archive and runs the same steps.
+The order of the tools rotates between rounds. A step is one command that a user or PostgreSQL would run.
+
+The output has the median times, and the median of each round's ratio to pgarchive. A ratio above 1 is slower than
+pgarchive. CPU covers the command and its children, not the server. It is omitted for WAL, which pgarchive sends from a
+long-running process.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ class Cost:
 
 @dataclass
 class Results:
-    """What each step cost each tool, round by round."""
+    """The cost of each step, by tool and round."""
 
     costs: dict[str, dict[str, list[Cost]]] = field(default_factory=lambda: defaultdict(lambda: defaultdict(list)))
 
@@ -99,7 +100,7 @@ class Bench:
         assert done.returncode == 0, done.stderr
 
     def archive_with(self, command: str) -> None:
-        """All WAL so far is nobody's, and what follows goes to this command."""
+        """Discard all WAL so far, and archive later WAL with this command."""
         with self.database.connect() as connection:
             for setting in ("/bin/true", command):
                 connection.execute(sql.SQL("ALTER SYSTEM SET archive_command = {}").format(setting))
@@ -113,7 +114,7 @@ class Bench:
                         time.sleep(0.05)
 
     def back_up(self, step: str, running: Mapping[str, Tool], target: Path) -> None:
-        """A backup by each tool, and then a restore of it by each."""
+        """Take a backup with each tool, then restore it with each."""
         commands = {name: tool.full if step == "full" else tool.increment for name, tool in running.items()}
         able = {name: (running[name], command) for name, command in commands.items() if command}
         for name, (tool, command) in able.items():
@@ -143,7 +144,7 @@ class Bench:
         return names[:segments]
 
     def archive(self, name: str, tool: Tool, segments: Sequence[str]) -> None:
-        """As PostgreSQL does it: the first segment alone, then all others, which wait together."""
+        """Archive like PostgreSQL: the first segment alone, then all others as a backlog."""
         shutil.rmtree(self._status)
         self._status.mkdir()
         for step, waiting in zip(WAL, (segments[:1], segments[1:]), strict=True):
@@ -158,7 +159,7 @@ class Bench:
 
 @contextmanager
 def started(starts: Mapping[str, Start], database: Database, servers: Servers | None) -> Iterator[dict[str, Tool]]:
-    """Every tool with an empty archive."""
+    """Set up every tool with an empty archive."""
     folder = database.folder / "tools"
     with ExitStack() as stack:
         running = {}
@@ -172,13 +173,13 @@ def started(starts: Mapping[str, Start], database: Database, servers: Servers | 
 
 
 def wait_for_bucket(servers: Servers) -> None:
-    """The store answers before it has made its bucket."""
+    """Wait for the bucket, because the store answers before it has created it."""
     store = open_archive(servers.variables("s3-tls", "first")).store
     patient(lambda: store.write("first", [b"content"]), PATIENCE)
 
 
-def turns(starts: Mapping[str, Start], rounds: int) -> Iterator[dict[str, Start]]:
-    """The tools in another order for each round."""
+def rotated(starts: Mapping[str, Start], rounds: int) -> Iterator[dict[str, Start]]:
+    """Return the tools in a different order for each round."""
     names = list(starts)
     for first in itertools.islice(itertools.cycle(range(len(names))), rounds):
         yield {name: starts[name] for name in names[first:] + names[:first]}
@@ -199,13 +200,13 @@ def main() -> None:
         bench = Bench(database, results)
         bench.fill(options.megabytes)
         stack.callback(database.stop, "immediate")
-        for order in turns(starts, options.rounds):
+        for order in rotated(starts, options.rounds):
             with started(order, database, servers) as running:
                 bench.back_up("full", running, database.folder / "restored")
                 bench.change()
                 bench.back_up("increment", running, database.folder / "restored")
         segments = bench.noise(options.segments + 1)
-        for order in turns(starts, options.rounds):
+        for order in rotated(starts, options.rounds):
             with started(order, database, servers) as running:
                 for name, tool in running.items():
                     bench.archive(name, tool, segments)

@@ -1,8 +1,8 @@
 """Roles, databases and privileges of one cluster: 50 prepared databases with 500 roles, on a real PostgreSQL.
 
-Three pictures: every role and database is new; nothing has to be done, and the catalogues are read; nothing has to be
-done, and nothing can have changed. Time is that of the clock, and of the operator's process, which here also passes on
-what it says to the server, in order to count the round trips.
+Three cases are measured: everything is new; nothing changed and the catalogs are read; nothing changed and the catalogs
+are cached. The output has the wall time and the CPU time of the operator's process. That process also proxies its own
+connections to count round trips.
 
     python benchmarks/databases.py [--databases 50]
 """
@@ -19,9 +19,9 @@ from pathlib import Path
 from typing import Any
 
 TRIPS_OF_A_LOGIN = 5
-"""Whether there is TLS, who it is, two of SCRAM, and the good-bye."""
+"""TLS request, startup message, two SCRAM messages and termination."""
 ROOT = Path(__file__).parent.parent
-# The helpers of the tests, and not the benchmark next door that is called like one of their folders.
+# Import the test helpers, not the benchmark with the same name as a test folder.
 sys.path[0] = str(ROOT / "tests")
 
 from pgherd.act.sql import run_sql_steps  # noqa: E402
@@ -38,7 +38,7 @@ from postgresql_server import Server, running_server  # noqa: E402
 
 @dataclass
 class Line:
-    """Between the operator and the server. A question after an answer is a round trip; a login takes several."""
+    """A proxy between operator and server. Each request that follows a response counts as a round trip."""
 
     server: Server
     logins: int = 0
@@ -70,7 +70,7 @@ class Line:
 
 
 async def measured(name: str, line: Line, work: Callable[[], Awaitable[Any]]) -> Any:
-    """Run it and print what it took."""
+    """Run one case and print its cost."""
     line.trips = line.logins = 0
     clock, cpu = time.perf_counter(), time.process_time()
     result = await work()
@@ -81,7 +81,7 @@ async def measured(name: str, line: Line, work: Callable[[], Awaitable[Any]]) ->
 
 
 async def run(server: Server, databases: int) -> None:
-    """All three pictures."""
+    """Run all three cases."""
     line = Line(server)
     port = (await asyncio.start_server(line.connected, "127.0.0.1")).sockets[0].getsockname()[1]
     address = replace(server.address(), port=port)
@@ -97,7 +97,7 @@ async def run(server: Server, databases: int) -> None:
     print(f"{databases} databases, {len(cluster.roles.roles)} roles, {len(role_secrets(cluster.context))} Secrets")
     reader = Databases()
 
-    async def look() -> Cluster:
+    async def observe() -> Cluster:
         catalogs = await reader.observe(cluster.observed, cluster.context, [address])
         return replace(cluster, observed=replace(cluster.observed, catalogs=catalogs))
 
@@ -114,16 +114,16 @@ async def run(server: Server, databases: int) -> None:
             async with connect(replace(address, database=database), writable=True) as session:
                 assert await run_sql_steps(session, inside) == ()
 
-    seen = await measured("look, nothing is there", line, look)
+    seen = await measured("observe, nothing exists", line, observe)
     steps = await measured("plan, everything is new", line, lambda: plan(seen))
     print(f"  {len(steps)} steps")
     await measured("act, everything is new", line, lambda: act(steps))
-    for name in ("look, all is there", "look again, passwords are known to fit"):
-        seen = await measured(name, line, look)
+    for name in ("observe, everything exists", "observe again, passwords are cached"):
+        seen = await measured(name, line, observe)
         assert isinstance(seen.observed.catalogs, Catalogs)
     assert await measured("plan, nothing to do", line, lambda: plan(seen)) == []
     reader.settle(cluster.observed, cluster.context)
-    await measured("look, nothing can have changed", line, look)
+    await measured("observe, catalogs are cached", line, observe)
     await line.silent.wait()
 
 

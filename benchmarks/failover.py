@@ -1,9 +1,9 @@
-"""How long nobody can write after all processes of a primary's pod have died at once, which stays away.
+"""Write outage after all processes of the primary's pod die at once and are not restarted.
 
     PYTHONPATH=tests python benchmarks/failover.py [TIMES]
 
-Two clusters of two on localkube with the same ``ttl``: the operator gives up the lock of the synchronous one's primary;
-the asynchronous one waits until it has expired.
+Two clusters of two members run on localkube with the same ``ttl``. In the synchronous cluster, the operator releases
+the dead primary's lock. The asynchronous cluster waits until the lock expires.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ TTL = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 
 
 def outage(machine: Platform, cluster: Cluster) -> float:
-    """Seconds from the death to the first commit of a client that connects anew every 50 ms."""
+    """Return the seconds from the kill to the first commit of a client that reconnects every 50 ms."""
     lost, password = cluster.primary(), cluster.password("postgres")
     host = cluster.service_address()
     with machine.staying_dead(lost):
@@ -40,7 +40,8 @@ def outage(machine: Platform, cluster: Cluster) -> float:
             except psycopg.Error:
                 time.sleep(0.05)
     eventually(
-        lambda: len(cluster.pods()) == 2 and cluster.settled() and cluster.primary() != lost, "all is well again"
+        lambda: len(cluster.pods()) == 2 and cluster.settled() and cluster.primary() != lost,
+        "the cluster is healthy again",
     )
     return seconds
 

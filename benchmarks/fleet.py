@@ -1,8 +1,8 @@
-"""The operator at 1,000 clusters and 2,000 pods: memory, idle CPU, resync, and the way from a change to its child.
+"""The operator with 1,000 clusters and 2,000 pods: memory, idle CPU, resync, and the latency of a change.
 
-localkube (API only, no node) and the operator run as processes of their own. The pods have no addresses, so nobody
-asks Patroni; what is measured is the operator's own work. Figures are printed as measured and relative to a
-calibration loop, because machines differ.
+localkube (API only) and the operator run as separate processes. The pods have no addresses, so Patroni is never called
+and only the operator's own work is measured. Figures are printed as measured and relative to a calibration loop,
+because machines differ.
 
     python benchmarks/fleet.py [--clusters 1000] [--workers 8]
 """
@@ -67,7 +67,7 @@ class Process:
         return (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK")
 
     def memory(self, key: str = "VmRSS") -> float:
-        """Resident MiB; with ``VmHWM`` the most that it ever was."""
+        """Return resident memory in MiB, or its peak for ``VmHWM``."""
         lines = Path(f"/proc/{self.running.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith(key)) / 1024
 
@@ -113,7 +113,7 @@ def cluster_manifest(number: int) -> dict[str, Any]:
 
 
 def pod_name(cluster: int, ordinal: int) -> str:
-    """As of a pooler's pod: cached and watched like any other, but no member that could be sick."""
+    """Return the name of a pooler pod. It is cached and watched, but is not a member that could be unhealthy."""
     return f"acid-{cluster:04}-pooler-{ordinal}"
 
 
@@ -158,7 +158,7 @@ async def quiet(api: Api) -> bool:
 
 
 def start_operator(home: Path) -> Process:
-    """With the configuration that :func:`measure` has made."""
+    """Start the operator with the configuration from :func:`measure`."""
     environment = {**os.environ, "OPERATOR_NAMESPACE": NAMESPACE, "WATCHED_NAMESPACE": "*"}
     environment["POSTGRES_OPERATOR_CONFIGURATION_OBJECT"] = CONFIGURATION
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "kubeconfig"), "run", "--kubeqps", "1000"]
@@ -232,7 +232,7 @@ async def restarted(api: Api, home: Path, pods: list[tuple[int, int]]) -> dict[s
 
 
 async def scraped(api: Api, home: Path, operator: Process) -> dict[str, float]:
-    """What Prometheus costs: twenty looks at all metrics."""
+    """Measure twenty scrapes of all metrics."""
     url = re.findall(r"probes and metrics: (http://[0-9.:]+)", (home / "operator.log").read_text())[-1]
     cpu, times, text = operator.cpu(), [], b""
     for _ in range(20):
@@ -249,8 +249,8 @@ async def scraped(api: Api, home: Path, operator: Process) -> dict[str, float]:
 
 
 async def events(api: Api, operator: Process, pods: list[tuple[int, int]]) -> float:
-    """CPU per event of what Patroni writes all the time: a member's position in the log."""
-    await positions(api, pods, 0)  # that there is a status at all is news, and not what is measured
+    """Measure CPU per event for Patroni's most frequent write: a member's WAL position."""
+    await positions(api, pods, 0)  # the first status is a real change, which is not measured
     await asyncio.sleep(5)
     cpu = operator.cpu()
     for number in (1, 2, 3):

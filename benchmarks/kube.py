@@ -1,7 +1,7 @@
-"""What the caches cost: µs per watch event, memory, the digests of a resync, and one GET.
+"""Cost of the caches: µs per watch event, memory, the digests of a resync, and one GET.
 
-Everything passes through the code of the operator; only the server is left out, whose bytes are made here once. Prints
-lines of ``name: value unit``, and first a calibration, because machines differ: five million additions in a loop.
+The operator's real code runs on prepared responses, without a server. The output has lines of ``name: value unit``. The
+first is a calibration loop of five million additions, because machines differ.
 
     python benchmarks/kube.py [clusters]
 """
@@ -56,7 +56,7 @@ def say(name: str, value: float, unit: str) -> None:
 
 
 def calibration() -> float:
-    """Seconds."""
+    """Return the seconds that the calibration loop takes."""
     start, total = time.perf_counter(), 0
     for number in range(5_000_000):
         total += number
@@ -97,7 +97,7 @@ class Objects:
         spec = {**template["spec"], "nodeName": "node-1"}
         spec["containers"][0]["env"] += [{"name": f"VARIABLE_{n}", "value": f"value {n}"} for n in range(36)]
         owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": cluster, "uid": "u", "controller": True}
-        moment = "2026-11-24T12:00:00Z"
+        timestamp = "2026-11-24T12:00:00Z"
         return self.sent(
             {
                 "apiVersion": "v1",
@@ -114,9 +114,9 @@ class Objects:
                     "phase": "Running",
                     "podIP": "10.2.3.4",
                     "hostIP": "10.0.0.1",
-                    "startTime": moment,
+                    "startTime": timestamp,
                     "conditions": [
-                        {"type": kind, "status": "True", "lastProbeTime": None, "lastTransitionTime": moment}
+                        {"type": kind, "status": "True", "lastProbeTime": None, "lastTransitionTime": timestamp}
                         for kind in ("Initialized", "Ready", "ContainersReady", "PodScheduled")
                     ],
                     "containerStatuses": [
@@ -127,7 +127,7 @@ class Objects:
                             "image": "example.com/postgres:18",
                             "imageID": "example.com/postgres@sha256:" + "0" * 64,
                             "containerID": "containerd://" + "0" * 64,
-                            "state": {"running": {"startedAt": moment}},
+                            "state": {"running": {"startedAt": timestamp}},
                             "lastState": {},
                         }
                     ],
@@ -177,7 +177,7 @@ class Objects:
 
 
 def make(folder: Path, clusters: int) -> None:
-    """Write the pages of lists into files: in a process of its own, whose memory is not ours."""
+    """Write the list pages to files. This runs in a separate process, so that its memory is not counted."""
     objects, waiting = Objects(), {resource.kind: list[dict[str, Any]]() for resource in (POSTGRESQLS, *CHILDREN)}
 
     def flush(kind: str) -> None:
@@ -247,7 +247,7 @@ async def events(caches: Caches, clusters: int) -> None:
 
 
 def digests() -> None:
-    """Is a StatefulSet current? The question of every resync for every child."""
+    """Measure the check that a StatefulSet is current, which every resync does for every child."""
     manifest = manifests.stateful_set("c", NAMESPACE)
     sent = Objects().sent(manifest)
     metadata = decoding.decode(resource_of("StatefulSet").view, json.dumps(sent).encode()).metadata
@@ -259,7 +259,7 @@ def digests() -> None:
 
 @asynccontextmanager
 async def answering() -> Any:
-    """The fastest possible server: it always says the same."""
+    """Run a minimal server that always sends the same response."""
     obj = {"metadata": {"name": "a", "namespace": NAMESPACE, "resourceVersion": "1"}, "data": {"a": "b"}}
     body = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", **obj}).encode()
     answer = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
@@ -279,7 +279,7 @@ async def answering() -> Any:
 
 
 async def requests() -> None:
-    """One GET: through the official client as it comes, and as pgherd uses it. Includes the server's share."""
+    """Measure one GET with the unmodified official client and with pgherd's. Includes the server's time."""
     from kubernetes.aio.client import CoreV1Api  # 100 MiB of models, which the operator never loads
 
     async with answering() as url:

@@ -1,9 +1,9 @@
-"""What pgherd costs a busy cluster: the CPU of its processes beside that of PostgreSQL.
+"""CPU overhead of pgherd on a busy cluster, relative to PostgreSQL's CPU.
 
     PYTHONPATH=tests python benchmarks/overhead.py [SECONDS]
 
-pgbench writes to a cluster of two on localkube, which archives into a folder. Counted are the operator and everything
-in the members' pods, with children that have ended. Ratios of CPU hold on a busy machine, too.
+pgbench writes to a cluster of two members on localkube, which archives to a folder. The operator and all processes in
+the members' pods are counted, including exited children. The ratios also hold on a busy machine.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from postgresql_server import binaries
 
 POSTGRESQL = "PostgreSQL"
 KINDS = {"postgres:": POSTGRESQL, "bin/postgres ": POSTGRESQL, "instance.patroni": "Patroni", "pgarchive": "archiver"}
-"""Part of the command line → whose process it is."""
+"""Part of a command line → the component that the process belongs to."""
 
 
 def cpu(pid: int) -> int:
-    """Ticks of its own and of its children that have ended."""
+    """Return the clock ticks of a process and its exited children."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return sum(map(int, fields[11:15]))
 
@@ -42,7 +42,7 @@ def costs(machine: Platform, cluster: Cluster) -> Counter[str]:
 
 
 def files(archive: Path) -> int:
-    """Of WAL."""
+    """Count the archived WAL files."""
     return sum(1 for _ in archive.rglob("wal_005/*"))
 
 
@@ -61,7 +61,7 @@ def main() -> None:
         password = {**os.environ, "PGPASSWORD": cluster.password("postgres")}
         subprocess.run([*pgbench, "-i", "-q", "-s", "20", "postgres"], env=password, check=True, capture_output=True)
         with cluster.connect() as session:
-            # Whole pages go into the WAL after it, so that there is something to archive.
+            # A checkpoint causes full-page writes, so there is enough WAL to archive.
             session.execute("CHECKPOINT")
         before, archived = costs(machine, cluster), files(archive)
         subprocess.run([*pgbench, "-n", "-c", "4", "-T", seconds, "postgres"], env=password, check=True)

@@ -1,9 +1,9 @@
-"""From a stored resource to a plan, and from a file to its children: the operator's own work for one cluster.
+"""The operator's own work for one cluster: from a stored resource to a plan, and from a file to its children.
 
-First part: 1,000 clusters as they are in the operator's caches, each wanted, each complete, in one process; per cluster
-the manifest is parsed, the children are built and the plan is made, as in every pass. Two pictures: a cluster that is
-as wanted (a resync), and one that does not exist yet. Second part: forecasts of a whole change, which may take 200 ms.
-Third part: ``pgherd render`` from a cold start.
+* Planning: 1,000 cached clusters in one process. For each, the manifest is parsed, the children are built and the plan
+  is made, as in every pass. The two cases are a resync without changes and a new cluster.
+* Forecasts of a whole change, with a budget of 200 ms.
+* ``pgherd render`` from a cold start.
 
 Figures are printed as measured and relative to a calibration loop, because machines differ.
 
@@ -79,7 +79,7 @@ def calibration() -> float:
 
 
 def resource(number: int) -> PostgresqlResource:
-    """As an informer holds it."""
+    """Return the resource as an informer holds it."""
     spec = {**SPEC, "volume": {**SPEC["volume"], "size": f"{10 + number}Gi"}}
     body = {
         "metadata": {"name": f"acid-{number}", "namespace": "default", "uid": f"uid-{number}", "generation": 1},
@@ -89,7 +89,7 @@ def resource(number: int) -> PostgresqlResource:
 
 
 def absent(found: PostgresqlResource) -> Observed:
-    """A cluster of which nothing exists."""
+    """Return a cluster without any objects."""
     return Observed(
         key=Key(found.metadata.namespace, found.metadata.name),
         resource=found,
@@ -100,7 +100,7 @@ def absent(found: PostgresqlResource) -> Observed:
 
 
 def complete(found: PostgresqlResource, config: OperatorConfiguration) -> Observed:
-    """A cluster whose children were applied as wanted, with its pods not made yet."""
+    """Return a cluster whose children are up to date and whose pods do not exist yet."""
     seen = absent(found)
     manifest = read_manifest(found)
     assert isinstance(manifest, Postgresql)
@@ -108,8 +108,8 @@ def complete(found: PostgresqlResource, config: OperatorConfiguration) -> Observ
     make_cluster = Cluster(seen, config, ctx, NOW)
     children: dict[str, dict[str, View]] = {one.kind: {} for one in CHILDREN}
     for child in desired_children(ctx):
-        wanted = make_cluster.statefulset if child["kind"] == "StatefulSet" else child
-        children[child["kind"]][child["metadata"]["name"]] = live(wanted)
+        options = make_cluster.statefulset if child["kind"] == "StatefulSet" else child
+        children[child["kind"]][child["metadata"]["name"]] = live(options)
     known = {one["kind"]: frozenset({one["metadata"]["name"]}) for one in desired_shared(ctx)}
     return replace(seen, children=children, surroundings=known)
 
@@ -145,7 +145,7 @@ class Figures:
 
 
 def measure(pictures: list[Observed], config: OperatorConfiguration) -> Figures:
-    """Each cluster once, as in a pass. ``desired`` builds all children once more than a pass does, by itself."""
+    """Plan each cluster once. ``desired`` separately measures building all children."""
     parts: dict[str, list[float]] = {"parse": [], "desired": [], "plan": [], "whole": []}
     for seen in pictures:
         assert seen.resource is not None
@@ -178,7 +178,7 @@ def made(seen: Observed, ctx: Context, config: OperatorConfiguration) -> Plan:
 
 
 def work_left(seen: Observed, config: OperatorConfiguration) -> list[str]:
-    """What a plan would change."""
+    """Return the changes in a plan."""
     assert seen.resource is not None
     manifest = read_manifest(seen.resource)
     assert isinstance(manifest, Postgresql)
@@ -186,19 +186,19 @@ def work_left(seen: Observed, config: OperatorConfiguration) -> list[str]:
 
 
 def timed(work: Callable[[], Any]) -> tuple[Any, float]:
-    """Seconds of CPU, so that what else the machine does counts little."""
+    """Return CPU seconds, which depend little on other load."""
     start = time.process_time()
     found = work()
     return found, time.process_time() - start
 
 
 def forecasts(config: OperatorConfiguration, times: int = 20) -> Iterator[tuple[str, float]]:
-    """What is foretold, and the median in seconds of CPU: a new cluster of three, and a rolling update of it."""
+    """Forecast a new cluster of three members and its rolling update. Return the steps and median CPU seconds."""
     new = absent(resource(0))
     assert new.resource is not None
-    wanted = read_manifest(new.resource)
-    assert isinstance(wanted, Postgresql)
-    large = wanted.model_copy(update={"spec": wanted.spec.model_copy(update={"number_of_instances": 3})})
+    options = read_manifest(new.resource)
+    assert isinstance(options, Postgresql)
+    large = options.model_copy(update={"spec": options.spec.model_copy(update={"number_of_instances": 3})})
     world = World(replace(new, manifest=large), large, config, NOW)
     until_settled(world)
     assert len(world.observed.instances) == 3
@@ -226,21 +226,21 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--clusters", type=int, default=1000)
     parser.add_argument("--starts", type=int, default=10)
-    wanted = parser.parse_args()
+    options = parser.parse_args()
     config = parse_operator_configuration({"configuration": {"kubernetes": {}}})
     unit = calibration()
     print(f"calibration loop: {unit * 1000:.0f} ms")
-    resources = [resource(number) for number in range(wanted.clusters)]
+    resources = [resource(number) for number in range(options.clusters)]
     for what, pictures in (
         ("as wanted", [complete(one, config) for one in resources]),
         ("to be made", [absent(one) for one in resources]),
     ):
         found = measure(pictures, config)
         assert what != "as wanted" or not work_left(pictures[0], config), work_left(pictures[0], config)
-        print(f"{wanted.clusters} clusters {what}: {found}; {found.whole / 1000 / unit:.4f} calibration loops")
+        print(f"{options.clusters} clusters {what}: {found}; {found.whole / 1000 / unit:.4f} calibration loops")
     for what, seconds in forecasts(config):
         print(f"forecast of {what}: {seconds * 1000:.0f} ms; {seconds / unit:.2f} calibration loops")
-    starts = cold_starts(wanted.starts)
+    starts = cold_starts(options.starts)
     print(
         f"pgherd render, cold: least {min(starts):.2f} s of CPU, median {statistics.median(starts):.2f} s; "
         f"{min(starts) / unit:.1f} calibration loops"

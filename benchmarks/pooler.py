@@ -1,10 +1,10 @@
-"""What PgBouncer leaves of the throughput that clients have at PostgreSQL itself, with the settings of our pooler.
+"""Throughput through PgBouncer with pgherd's settings, relative to direct connections.
 
     PYTHONPATH=tests python benchmarks/pooler.py [ROUNDS]
 
-32 clients of pgbench read single rows (``-S``): PostgreSQL has hardly anything to do then, so the pooler weighs most.
-Everybody who uses a pooler's service speaks TLS; without it one sees what PgBouncer itself costs. Each round takes all
-kinds in turn, so that other work on the machine meets all of them.
+32 pgbench clients read single rows (``-S``). PostgreSQL has little to do, so this is the worst case for a pooler.
+Clients of a pooler's Service always use TLS. The case without TLS shows the cost of PgBouncer itself. Each round runs
+all cases, so that other load affects them equally.
 """
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ KINDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     },
     "disable": {"one process": PLAIN, "two processes": {**TWO, **PLAIN}},
 }
-"""By what the clients speak (``sslmode``), each compared with clients that speak the same to PostgreSQL itself."""
+"""Cases by the clients' ``sslmode``. Each is compared with direct connections in the same mode."""
 
 
 @contextmanager
 def pooler(server: Server, more: Mapping[str, str]) -> Iterator[int]:
-    """Its port. The certificate is that of the server."""
+    """Run PgBouncer with the server's certificate and yield its port."""
     port = free_port("127.0.0.1")
     environment = {
         "PGHOST": server.host,
@@ -79,7 +79,7 @@ def pooler(server: Server, more: Mapping[str, str]) -> Iterator[int]:
 
 
 def wait(port: int) -> None:
-    """Until it lets in."""
+    """Wait until a login succeeds."""
     while True:
         try:
             with psycopg.connect(host="127.0.0.1", port=port, **login()):
@@ -93,7 +93,7 @@ def login() -> dict[str, str]:
 
 
 def transactions(port: int, sslmode: str, *options: str) -> float:
-    """A second."""
+    """Return transactions per second."""
     environment = {**os.environ, "PGPASSWORD": SUPERUSER_PASSWORD.reveal(), "PGSSLMODE": sslmode}
     command = [binaries(18) / "bin/pgbench", "-h", "127.0.0.1", "-p", str(port), "-U", "postgres", *options, "postgres"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
@@ -102,7 +102,7 @@ def transactions(port: int, sslmode: str, *options: str) -> float:
 
 
 def main() -> None:
-    """Print the medians, and what each kind leaves of the direct one."""
+    """Print the medians and their ratios to direct connections."""
     rounds = int(sys.argv[1]) if sys.argv[1:] else 5
     settings = {"log_statement": "none", "shared_buffers": "128MB"}
     read = ("-S", "-c", "32", "-j", "2", "-T", str(SECONDS))

@@ -1,8 +1,8 @@
-"""How long ``pg_upgrade`` and the snapshot for replicas take, by the number of tables and by the size of the data.
+"""Duration of ``pg_upgrade`` and of the snapshot for replicas, by number of tables and size of the data.
 
-It is the part of the write pause that depends on the data; the rest (an orderly stop, the start of Patroni, the
-promotion) does not. Seconds of processors are told beside those of the clock, because they say on a busy machine what
-an idle one would need. Not as root, because PostgreSQL refuses root:
+This is the part of the write pause that depends on the data. Shutdown, Patroni's start and promotion do not. CPU
+seconds are printed next to wall time, because they also hold on a busy machine. PostgreSQL refuses to run as root, so
+run this as another user:
 
     python benchmarks/upgrade.py FOLDER_WITH_PROGRAMS 15 18
 
@@ -36,7 +36,7 @@ CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
 
 
 def measure(installed: Path, source: str, target: str, tables: int, megabytes: int) -> tuple[float, float, float]:
-    """Seconds of (pg_upgrade, processors during it, snapshot)."""
+    """Return the wall and CPU seconds of pg_upgrade, and the seconds of the snapshot."""
     with tempfile.TemporaryDirectory(prefix="upg-") as folder:
         place = Place(Path(folder) / "data", installed, Role("postgres", ""))
         for major, data in ((source, place.data), (target, place.new)):
@@ -65,7 +65,7 @@ def measure(installed: Path, source: str, target: str, tables: int, megabytes: i
 
 
 def processors() -> float:
-    """Seconds that all that has ended below this process has used; servers that were left by their parents, too."""
+    """Return the CPU seconds of all exited descendants, including orphaned servers."""
     with contextlib.suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass

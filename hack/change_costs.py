@@ -1,7 +1,7 @@
-"""What a change of each field and option costs a living cluster, computed by the planner's own comparison.
+"""The cost of changing each field and option on a running cluster, computed by the planner's own comparison.
 
-The values are those of ``tests/desired/variations.py``, which has one for each field and option that changes an object.
-Each path of a variation is compared by itself: the cluster without it, and the cluster with it.
+The values come from ``tests/desired/variations.py``, which has one for each field and option that changes an object.
+Each path of a variation is compared separately: the cluster without it, and the cluster with it.
 """
 
 from __future__ import annotations
@@ -33,18 +33,18 @@ COSTS = {
     Disruption.ROLLING_UPDATE: Cost.ROLLING_UPDATE,
     Disruption.REFUSED: Cost.REFUSED,
 }
-"""Disruptions that are not here touch no pod."""
+"""Disruptions that are not listed affect no pod."""
 LATER: Mapping[str, Cost] = {
     "spec.postgresql.version": Cost.UPGRADE,
     "spec.postgresql.parameters": Cost.PARAMETER,
     "spec.streams": Cost.RELOAD_OR_RESTART,
     "major_version_upgrade": Cost.UPGRADE,
 }
-"""What an operation does, which no comparison of objects shows, and what depends on the value."""
+"""Costs that a comparison of objects cannot show, because they come from an operation or depend on the value."""
 
 
 def change_costs() -> dict[str, str]:
-    """Path → name of its :class:`Cost`, for all that cost something."""
+    """Return path → name of its :class:`Cost`, for each path that has a cost."""
     found: dict[str, Disruption] = {}
     for variation in VARIATIONS.values():
         for path, before, after in _changes(variation):
@@ -87,7 +87,7 @@ def _leaves(tree: Mapping[str, Any], schema: Mapping[str, Any]) -> Iterator[tupl
 
 
 def _context(variation: Variation, spec: Tree, options: Tree | None = None) -> Context | None:
-    """Of a living cluster; None for what none can have."""
+    """Return the context of a running cluster, or None if no running cluster can have these values."""
     try:
         return replace(context(manifest(**spec), options, **variation.facts), statefulset_exists=True)
     except (ManifestError, LookupError):

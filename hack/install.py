@@ -1,11 +1,11 @@
 """Install pgherd into a Kubernetes cluster, or uninstall it: `make install`, `make uninstall`.
 
-The cluster is that of KUBECONFIG; else the one of `make kubernetes`, if it runs here (its network is entered); else
-that of ~/.kube/config. With Helm, if it is there, the chart is installed as release `pgherd`; without, the plain
-manifests are applied. What was installed one way is updated and removed the same way. Uninstalling stops the operator
-and nothing else: the CRDs, all clusters, and what their pods stand on stay.
+The target is the cluster in KUBECONFIG, else the running cluster of `make kubernetes`, else the one in ~/.kube/config.
+If Helm is installed, the chart is installed as release `pgherd`. Otherwise the plain manifests are applied. Updates and
+removal use the same method as the installation. Uninstalling only stops the operator. The CRDs, all clusters and the
+objects that their pods need are kept.
 
-    python3 hack/install.py install [further words for helm upgrade]
+    python3 hack/install.py install [further arguments for helm upgrade]
     python3 hack/install.py uninstall
 
 INSTALL_TIMEOUT (300s) is how long to wait for the operator to be ready.
@@ -41,10 +41,10 @@ def main(words: list[str]) -> int:
         command = [sys.executable, str(HERE / "kubernetes"), "enter", sys.executable, __file__, *words]
         return subprocess.run(command, env={**os.environ, ENTERED: "1"}, check=False).returncode
     if not shutil.which("kubectl"):
-        raise SystemExit("install: kubectl is not on the path. Cure: install it, version 1.27 or newer")
+        raise SystemExit("install: kubectl is not on the path. To fix: install it, version 1.27 or newer")
     if kubectl("version", quiet=True):
         raise SystemExit(
-            f"install: no cluster answers ({shown_config()}). Cure: set KUBECONFIG, or as root: make kubernetes images"
+            f"install: no cluster answers ({shown_config()}). To fix: set KUBECONFIG or run make kubernetes images"
         )
     if ENTERED not in os.environ:
         say(f"into the cluster of {shown_config()}")
@@ -57,7 +57,7 @@ def install(more: list[str]) -> int:
         place = ["--namespace", NAME, "--create-namespace"]
         wait = ["--wait", "--timeout", TIMEOUT]
         if managed_by("clusterrole", "postgres-pod") == "nobody":
-            say("what database pods stand on was applied from manifests/ formerly; Helm takes it over")
+            say("Helm takes over the objects for database pods that were applied from manifests/")
             wait += ["--take-ownership", *(["--force-conflicts"] if is_helm_4(found) else [])]
         return run(str(found), "upgrade", "--install", NAME, str(CHART), *place, *wait, *more)
     if more:
@@ -67,9 +67,9 @@ def install(more: list[str]) -> int:
     ]
     for warning in other_operators():
         say(warning)
-    # By force: the operator itself may have brought a CRD up to date since.
+    # Force conflicts, because the operator may have updated a CRD since.
     code = kubectl("apply", "--server-side", "--force-conflicts", *files)
-    # Without: settings that a person edited in the cluster are not taken back in silence.
+    # Do not force conflicts here: that would silently revert settings that a user edited.
     code = code or kubectl("apply", "--server-side", "-f", str(MANIFESTS / "operator.yaml"))
     return code or kubectl("-n", NAME, "rollout", "status", f"deployment/{NAME}", f"--timeout={TIMEOUT}")
 
@@ -93,7 +93,7 @@ def other_operators() -> Iterator[str]:
 
 
 def stop() -> None:
-    """Let the operator end while it has its rights, and so give its Lease back: the next one leads at once."""
+    """Stop the operator while it still has its permissions, so that it releases the Lease for the next one."""
     if kubectl("-n", NAME, "scale", f"deployment/{NAME}", "--replicas=0", quiet=True):
         return
     pods = ["pod", "-l", f"app.kubernetes.io/name={NAME}", "--for=delete", "--timeout=60s"]
@@ -111,17 +111,17 @@ def uninstall() -> int:
     else:
         code = run(str(found), "uninstall", NAME, "--namespace", NAME, "--wait", "--ignore-not-found")
     if not code:
-        say("the operator is gone; the CRDs, all clusters, and what their pods stand on are still there")
+        say("the operator is removed; the CRDs, all clusters and the objects that their pods need are kept")
     return code
 
 
 def was_applied() -> bool:
-    """Whether the Deployment is there and Helm did not make it."""
+    """True if the Deployment exists and Helm did not create it."""
     return managed_by("deployment", NAME) not in ("", "Helm")
 
 
 def managed_by(kind: str, name: str) -> str:
-    """Who an object says that it is managed by; ``nobody`` without a word, empty when it is not there."""
+    """Return the manager that an object's label names, a placeholder without the label, or "" without the object."""
     label = r"jsonpath={.metadata.name}/{.metadata.labels.app\.kubernetes\.io/managed-by}"
     command = ["kubectl", "-n", NAME, "get", kind, name, "--ignore-not-found", "-o", label]
     there, _, manager = (
@@ -131,7 +131,7 @@ def managed_by(kind: str, name: str) -> str:
 
 
 def is_helm_4(program: Path) -> bool:
-    """It applies on the server's side, where field owners count; Helm 3.17 and newer know only the first flag."""
+    """True for Helm 4, which uses server-side apply. Helm 3.17 and later support only the first flag."""
     command = [str(program), "version", "--template", "{{.Version}}"]
     return not subprocess.run(command, capture_output=True, text=True, check=True).stdout.startswith("v3")
 

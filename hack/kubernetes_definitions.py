@@ -93,7 +93,7 @@ def described(node: dict[str, Any]) -> dict[str, Any]:
 
 
 def references(node: Any) -> set[str]:
-    """Every published name that a node refers to."""
+    """Return every published name that a node refers to."""
     if isinstance(node, dict):
         own = {node["$ref"].rsplit("/", 1)[-1]} if isinstance(node.get("$ref"), str) else set()
         return own.union(*(references(child) for child in node.values()))

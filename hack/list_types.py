@@ -88,7 +88,7 @@ class Table:
         return None
 
     def definition(self, name: str) -> Any:
-        """Take a definition over, with all that it refers to; None when it holds nothing but plain fields."""
+        """Copy a definition and those that it refers to. Return None if it has only plain fields."""
         node = self.published[name]
         if node.get("x-kubernetes-map-type") == "atomic":
             return "atomic"

@@ -2,13 +2,13 @@
 # requires-python = ">=3.11"
 # dependencies = ["py-rattler>=0.28"]
 # ///
-"""Writes which packages of conda-forge programs are made of: the newest that fit, with their SHA-256.
+"""Pins the newest matching conda-forge packages of each program, with their SHA-256.
 
     .venv/bin/uv run --script hack/lock_programs.py
 
-Where the channel does not have a program for a kind of machine, the former entry stays; without one, whoever wants the
-program looks elsewhere (``localkube.node.packages``, ``hack/programs.py``). ``CONDA_CHANNEL_ALIAS`` names a mirror that
-is asked; none is written down.
+If the channel lacks a program for an architecture, the previous entry is kept. Without an entry,
+``localkube.node.packages`` and ``hack/programs.py`` search elsewhere. ``CONDA_CHANNEL_ALIAS`` selects a mirror, which
+is not recorded.
 """
 
 from __future__ import annotations
@@ -38,24 +38,24 @@ FILES = {
 }
 PUBLIC = "https://conda.anaconda.org"
 NEEDED_OF_MACHINES = {"__unix": "0", "__linux": "4.18", "__glibc": "2.28"}
-"""The oldest machine that is served: that of RHEL 8."""
+"""The oldest supported system, RHEL 8."""
 
 
-async def entry(wanted: str, platform: str) -> dict[str, object] | None:
-    """Version of the program, and file → SHA-256 of all that it needs. None where the channel does not have it."""
+async def entry(desired: str, platform: str) -> dict[str, object] | None:
+    """Return the program's version and file → SHA-256 of its packages, or None if the channel lacks it."""
     channel = Channel(f"{os.environ.get('CONDA_CHANNEL_ALIAS', PUBLIC).rstrip('/')}/conda-forge")
     machine = [
         GenericVirtualPackage(PackageName(name), Version(version), BuildString("0"))
         for name, version in NEEDED_OF_MACHINES.items()
     ]
     try:
-        records = await solve([channel], wanted.split(), platforms=[platform, "noarch"], virtual_packages=machine)
+        records = await solve([channel], desired.split(), platforms=[platform, "noarch"], virtual_packages=machine)
     except SolverError as problem:
-        print(f"{wanted} for {platform}: {str(problem).splitlines()[0]}")
+        print(f"{desired} for {platform}: {str(problem).splitlines()[0]}")
         return None
-    name = wanted.partition("=")[0]
+    name = desired.partition("=")[0]
     version = next(str(record.version) for record in records if record.name.normalized == name)
-    print(f"{wanted} for {platform}: {version}, {sum(record.size or 0 for record in records) / 1e6:.0f} MB")
+    print(f"{desired} for {platform}: {version}, {sum(record.size or 0 for record in records) / 1e6:.0f} MB")
     return {
         "version": version,
         "packages": {f"{one.subdir}/{one.file_name}": digest(one) for one in sorted_by_name(records)},
@@ -74,11 +74,11 @@ def digest(record: RepoDataRecord) -> str:
 async def main() -> None:
     for file, programs in FILES.items():
         path = ROOT / file
-        former = json.loads(path.read_text()) if path.exists() else {}
+        previous = json.loads(path.read_text()) if path.exists() else {}
         locks = {}
-        for program, wanted in programs.items():
-            entries = {machine: await entry(wanted, platform) for machine, platform in MACHINES.items()}
-            locks[program] = former.get(program, {}) | {machine: one for machine, one in entries.items() if one}
+        for program, desired in programs.items():
+            entries = {machine: await entry(desired, platform) for machine, platform in MACHINES.items()}
+            locks[program] = previous.get(program, {}) | {machine: one for machine, one in entries.items() if one}
         path.write_text(json.dumps(locks, indent=1) + "\n")
 
 

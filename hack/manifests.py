@@ -140,7 +140,7 @@ def values_schema() -> dict[str, Any]:
 
 
 def _with_nulls(node: Mapping[str, Any]) -> dict[str, Any]:
-    """An option may be null in values: Helm's way to take back a default of the chart."""
+    """Allow null for each option, which is how Helm values remove a chart default."""
     out = {key: value for key, value in node.items() if key not in ("default", "format")}
     out["properties"] = {}
     for name, child in node["properties"].items():
@@ -191,7 +191,7 @@ def rendered() -> list[dict[str, Any]]:
 
 
 def files() -> dict[Path, str]:
-    """Path to content of all that is generated."""
+    """Return path → content of all generated files."""
     out: dict[Path, str] = {}
     head = GENERATED.format(source="the models")
     for crd in crds():
@@ -204,7 +204,7 @@ def files() -> dict[Path, str]:
 
 
 def manifests() -> dict[Path, str]:
-    """The plain manifests: what goes with the operator, and what database pods stand on, apart."""
+    """Return the plain manifests. The operator's objects are separate from those that database pods need."""
     objects = rendered()
     account = "postgres-pod"
     pods = [one for one in objects if one["kind"] in KEPT_KINDS or one["metadata"]["name"] == account]

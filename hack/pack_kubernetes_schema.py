@@ -134,8 +134,10 @@ FIELD = re.compile(r"^\s*(?:\w+\s+)?(\S+)\s+`.*?json:\"([^\",]*)[^\"]*\".*?proto
 
 
 def numbers_of(name: str) -> dict[str, Any]:
-    """Number → field of a type. ``*`` in front: Go tells its zero from nothing; a map: fields of a message that JSON
-    shows as the type's own."""
+    """Return protobuf field number → field of a type.
+
+    A leading ``*`` means that Go distinguishes zero from unset. A map holds the fields of a message that JSON inlines.
+    """
     prefix = next((prefix for prefix in MODULES if name.startswith(prefix)), "")
     if not prefix:
         return {}

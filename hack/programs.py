@@ -1,4 +1,4 @@
-"""Programs that checks and tests run: the builds of conda-forge that ``programs.json`` pins, once per person.
+"""Programs for checks and tests: the conda-forge builds pinned in ``programs.json``, downloaded once per user.
 
 .venv/bin/python hack/programs.py helm        prints the path, downloading where needed
 """
@@ -16,11 +16,11 @@ LOCK = Path(__file__).with_name("programs.json")
 
 
 class Missing(Exception):
-    """No such program, and why."""
+    """The program is not available. The message says why."""
 
 
 def present(name: str) -> Path | None:
-    """One that is here already: the person's own first."""
+    """Return an installed program, preferring the user's own."""
     own = shutil.which(name)
     if own:
         return Path(own)
@@ -29,9 +29,11 @@ def present(name: str) -> Path | None:
 
 
 def find(name: str) -> Path:
-    """The pinned version, downloaded where it is not here; without a network the one on the path.
+    """Return the pinned version, downloading it if needed. Without a network, use the one on the PATH.
 
-    Needs the packages of ``.venv``. :raises Missing: neither can be had.
+    Needs the packages of ``.venv``.
+
+    :raises Missing: neither is available.
     """
     from localkube.node import conda
     from localkube.node.installation import PackageError
@@ -39,7 +41,7 @@ def find(name: str) -> Path:
     program = conda.locked(LOCK, name)
     try:
         if not program:
-            raise PackageError(f"conda-forge had none for {platform.machine()}. Cure: install {name}")
+            raise PackageError(f"conda-forge had none for {platform.machine()}. To fix: install {name}")
         return conda.install(program, place_of(name)) / "bin" / name
     except PackageError as error:
         own = shutil.which(name)
@@ -49,7 +51,7 @@ def find(name: str) -> Path:
 
 
 def place_of(name: str) -> Path:
-    """Where the pinned version is, or will be. Read without ``localkube``, which needs more than a plain Python."""
+    """Return the path of the pinned version. This avoids ``localkube``, which needs third-party packages."""
     version = json.loads(LOCK.read_text())[name].get(platform.machine(), {}).get("version", "none")
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     return cache / "pgherd" / f"{name}-{version}"

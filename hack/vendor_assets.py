@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Fetch the browser's files that others wrote, byte for byte as their authors published them.
+"""Fetch third-party browser assets exactly as published.
 
-    python3 hack/vendor_assets.py            as list.json says
-    python3 hack/vendor_assets.py NAME=VERSION   with another version, whose checksums are written there
+    python3 hack/vendor_assets.py                the versions in list.json
+    python3 hack/vendor_assets.py NAME=VERSION   another version; updates the checksums in list.json
 
-It needs npm; whoever runs pgherd does not.
+This script needs npm. pgherd itself does not.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ def main(arguments: list[str]) -> None:
     for package in packages:
         package["version"] = chosen.get(package["name"], package["version"])
         with tempfile.TemporaryDirectory() as folder:
-            wanted = f"{package['name']}@{package['version']}"
-            subprocess.run(["npm", "pack", "--silent", wanted], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+            desired = f"{package['name']}@{package['version']}"
+            subprocess.run(["npm", "pack", "--silent", desired], cwd=folder, check=True, stdout=subprocess.DEVNULL)
             with tarfile.open(next(Path(folder).glob("*.tgz"))) as archive:
                 for path, known in package["files"].items():
                     content = archive.extractfile(f"package/{path}").read()
                     checksum = hashlib.sha256(content).hexdigest()
                     if known != checksum and package["name"] not in chosen:
-                        sys.exit(f"{wanted}: {path} is not the file of list.json")
+                        sys.exit(f"{desired}: {path} is not the file of list.json")
                     package["files"][path] = checksum
                     (FOLDER / Path(path).name).write_bytes(content)
     LIST.write_text(json.dumps(packages, indent=2) + "\n")

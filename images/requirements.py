@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-WANTED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
+DESIRED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "operator": {"pgherd": ("aws", "shared-console")},
     "sbom": {"cyclonedx-python-lib": ()},
     "postgres": {
@@ -35,12 +35,12 @@ BROWSER = "sys_platform == 'emscripten'"
 OLD_PYTHON = ("python_full_version < '3.11", "python_full_version < '3.12", "python_full_version < '3.13")
 
 
-def closure(lock: Mapping[str, Any], wanted: Mapping[str, tuple[str, ...]]) -> dict[str, Mapping[str, Any]]:
+def closure(lock: Mapping[str, Any], desired: Mapping[str, tuple[str, ...]]) -> dict[str, Mapping[str, Any]]:
     """Return name → locked package for all dependencies on Linux with Python 3.13, except the project itself."""
     packages = {package["name"]: package for package in lock["package"]}
     found: dict[str, Mapping[str, Any]] = {}
     seen: set[tuple[str, str]] = set()
-    todo = [(name, extra) for name, extras in wanted.items() for extra in ("", *extras)]
+    todo = [(name, extra) for name, extras in desired.items() for extra in ("", *extras)]
     while todo:
         name, extra = todo.pop()
         if (name, extra) in seen:
@@ -59,7 +59,7 @@ def closure(lock: Mapping[str, Any], wanted: Mapping[str, tuple[str, ...]]) -> d
 def lines(lock: Mapping[str, Any], image: str) -> Iterator[str]:
     """Yield the lines of a requirements file for `pip install --require-hashes`."""
     yield "# Written by images/requirements.py from uv.lock."
-    for name, package in closure(lock, WANTED[image]).items():
+    for name, package in closure(lock, DESIRED[image]).items():
         hashes = sorted(file["hash"] for file in [package.get("sdist"), *package.get("wheels", ())] if file)
         yield f"{name}=={package['version']} \\"
         yield " \\\n".join(f"    --hash={one}" for one in hashes)
@@ -71,5 +71,5 @@ def text(image: str) -> str:
 
 
 if __name__ == "__main__":
-    for image in WANTED:
+    for image in DESIRED:
         (HERE / image / "requirements.txt").write_text(text(image))

@@ -1,4 +1,4 @@
-"""The API server as any client sees it, and waiting for what it will say."""
+"""A plain client for the API server, and polling helpers."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ import yaml
 from pauses import pauses
 
 PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "240"))
-"""Seconds for anything to happen: the machine may be slow."""
+"""Default deadline in seconds. It is generous because the machine may be slow."""
 T = TypeVar("T")
 
 
 def eventually(check: Callable[[], T], what: str, seconds: float = PATIENCE) -> T:
-    """The first true answer; an error of the API or the database counts as no.
+    """Return the first true result. Errors of the API or the database count as false.
 
-    AssertionError naming ``what`` after the deadline.
+    Raise AssertionError naming ``what`` after the deadline.
     """
     end, pause = time.monotonic() + seconds, pauses()
     last: object = None
@@ -43,7 +43,7 @@ def eventually(check: Callable[[], T], what: str, seconds: float = PATIENCE) -> 
 
 
 class ApiRefusal(Exception):
-    """The API server said no."""
+    """The API server refused the request."""
 
     def __init__(self, code: int, body: Any) -> None:
         super().__init__(f"{code}: {body.get('message') if isinstance(body, dict) else body}")
@@ -65,7 +65,7 @@ class Api:
 
     @classmethod
     def of_kubeconfig(cls, path: Path, namespace: str = "default") -> Api:
-        """By the current context's token or client certificate. ValueError when there is neither."""
+        """Use the current context's token or client certificate. Raise ValueError if it has neither."""
         read = yaml.safe_load(path.read_text())
         contexts = {one["name"]: one["context"] for one in read.get("contexts", ())}
         context = contexts.get(read.get("current-context")) or next(iter(contexts.values()))
@@ -107,7 +107,7 @@ class Api:
             raise
 
     def stream(self, path: str) -> str:
-        """Everything that a stream says until the server ends it."""
+        """Return the whole content of a stream."""
         return self.pool.request("GET", self.server + path, headers=self._authorization).data.decode()
 
     def lines(self, path: str) -> Iterator[bytes]:
@@ -130,7 +130,7 @@ class Api:
         return self.call("PATCH", path + query, body, "application/apply-patch+yaml")
 
     def root(self, group: str = "v1") -> str:
-        """Where the kinds of a group version live in the tests' namespace."""
+        """Return the path of a group version in the tests' namespace."""
         prefix = "/api" if group == "v1" else "/apis"
         return f"{prefix}/{group}/namespaces/{self.namespace}"
 
@@ -140,7 +140,7 @@ class Api:
 
 
 def _file(section: Mapping[str, str], key: str) -> str | None:
-    """Path of what a kubeconfig names or holds."""
+    """Return the path of a file that a kubeconfig names or embeds."""
     if data := section.get(f"{key}-data"):
         with tempfile.NamedTemporaryFile(prefix="kubeconfig-", delete=False) as file:
             file.write(base64.b64decode(data))

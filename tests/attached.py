@@ -1,4 +1,4 @@
-"""Clients that keep one session for as long as it lasts, count how often they lost one, and for how long."""
+"""Clients that keep one session open, and record how often and for how long they lose it."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ WRITE, READ = "UPDATE attached SET moment = clock_timestamp()", "SELECT 1"
 
 @dataclass
 class Attached:
-    """Through the service with this ``suffix``: none is the primary's, ``-repl`` the replicas'.
+    """A client of the Service with this ``suffix``: "" for the primary, ``-repl`` for the replicas.
 
-    ``cuts``: sessions that had worked and did not any more, and ``reasons`` what they were told. ``used``: statements
-    that were answered. ``pause``: the longest time between two answers, in seconds.
+    ``cuts`` counts lost sessions, and ``reasons`` holds their errors. ``used`` counts answered statements. ``pause`` is
+    the longest time between two answers, in seconds.
     """
 
     cluster: Cluster

@@ -21,7 +21,7 @@ REGION = "eu-central-1"
 
 @dataclass(frozen=True)
 class Ec2:
-    """``environment``: what a program needs to find it, and to be let in."""
+    """An EC2 endpoint. ``environment`` has its address and credentials."""
 
     client: Any
     environment: Mapping[str, str]
@@ -40,7 +40,7 @@ class Ec2:
 
 @contextlib.contextmanager
 def s3(home: Path) -> Iterator[str]:
-    """The address of one with an empty bucket, ``archives``."""
+    """Run S3 with an empty bucket, ``archives``, and yield its address."""
     port = free_port("127.0.0.1")
     address = f"http://127.0.0.1:{port}"
     server = Process([sys.executable, "-m", "moto.server", "-p", str(port)], home / "moto.log", {})
@@ -68,7 +68,7 @@ def _answers(client: Any) -> bool:
 
 @contextlib.contextmanager
 def ec2(home: Path) -> Iterator[Ec2]:
-    """One that is new, and ends with the block."""
+    """Run a new EC2 endpoint for the duration of the block."""
     port = free_port("127.0.0.1")
     environment = {
         "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}",

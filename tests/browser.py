@@ -1,6 +1,6 @@
-"""A real browser before a real console: what people do there, and what the pages say about it.
+"""Drives a real console in a real browser.
 
-A conftest that wants it imports the fixtures ``browser`` and ``axe``.
+To use it, import the fixtures ``browser`` and ``axe`` in a conftest.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from fetched import from_npm
 from postgresql_server import free_port
 
 MILLISECONDS = 1000 * PATIENCE
-"""For anything on a page."""
+"""Timeout for any action on a page."""
 SMALLEST, LARGEST = {"width": 360, "height": 800}, {"width": 1440, "height": 900}
 AXE = "axe-core@4.14.1"
 AXE_RUN = """() => axe.run(document, {resultTypes: ["violations"]}).then((result) => result.violations
@@ -34,9 +34,9 @@ AXE_RUN = """() => axe.run(document, {resultTypes: ["violations"]}).then((result
 
 @contextlib.contextmanager
 def chromium() -> Iterator[Browser]:
-    """Without one tests are skipped, but where PGHERD_BROWSER is set they fail.
+    """Run Chromium. If it is missing, skip the test, or fail it if PGHERD_BROWSER is set.
 
-    No other event loop runs in this thread meanwhile.
+    No other event loop may run in this thread meanwhile.
     """
     program = shutil.which("chromium") or shutil.which("google-chrome")
     if program is None:
@@ -48,26 +48,26 @@ def chromium() -> Iterator[Browser]:
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    """One for a module."""
+    """One browser per module."""
     with chromium() as one:
         yield one
 
 
 @pytest.fixture(scope="session")
 def axe() -> str:
-    """The program that finds what shuts people out of a page."""
+    """The axe accessibility checker."""
     return (from_npm(AXE) / "node_modules/axe-core/axe.min.js").read_text()
 
 
 def shuts_out(page: Page, axe: str) -> list[str]:
-    """Serious faults of accessibility on a page, with the elements that have them."""
+    """Return a page's serious accessibility violations, with their elements."""
     page.evaluate(axe)
     return [str(fault) for fault in page.evaluate(AXE_RUN)]
 
 
 @dataclass(frozen=True)
 class Visitor:
-    """A browser that a console has let in. ``console`` is its process, ``log`` what it wrote."""
+    """A browser that is signed in to a console. ``console`` is the console's process and ``log`` its output."""
 
     browser: Browser
     origin: str
@@ -89,36 +89,36 @@ class Visitor:
         return page
 
     def leave(self) -> None:
-        """Close all windows. An open page costs the console something with each change."""
+        """Close all windows, because each open page costs the console CPU on every change."""
         for context in self.browser.contexts:
             context.close()
 
 
 AWAY, BANDWIDTH, SLOWER = 0.04, 1_250_000, 4
-"""A person far away: seconds there and back, bytes a second, and how much slower than this processor his own is."""
+"""A remote user: round trip in seconds, bytes per second, and the slowdown of their CPU relative to this one."""
 PAINTED = """() => new Promise((resolve) => new PerformanceObserver(() => {
     const loaded = [...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")];
     resolve(loaded.filter((one) => !one.name.endsWith(".woff2")).map((one) => one.transferSize).filter(Boolean));
 }).observe({type: "paint", buffered: true}))"""
-"""Bytes of each file that came over the network. Text shows before its fonts are there."""
+"""Transferred bytes of each file. Fonts are omitted, because text shows before they load."""
 
 
 @dataclass(frozen=True)
 class Paint:
-    """What a page takes until it shows something: ``processor`` seconds of the browser, and bytes of each ``file``."""
+    """Cost of the first paint: ``processor`` seconds of the browser, and bytes of each ``file``."""
 
     processor: float
     files: Sequence[int]
 
     @property
     def seconds(self) -> float:
-        """For a person as above. Reckoned, so that other work on this machine does not count."""
-        turns = 3 if len(self.files) > 1 else 2  # connect, the page, what it needs
-        return turns * AWAY + sum(self.files) / BANDWIDTH + SLOWER * self.processor
+        """Estimate the time for a remote user. It is computed, so other load on this machine does not count."""
+        round_trips = 3 if len(self.files) > 1 else 2  # connect, the page, what it needs
+        return round_trips * AWAY + sum(self.files) / BANDWIDTH + SLOWER * self.processor
 
 
 def first_paint(page: Page, address: str) -> Paint:
-    """Of a page that is opened now. All that it does until it is loaded counts."""
+    """Open a page and measure all its work until it has loaded."""
     tools = page.context.new_cdp_session(page)
     tools.send("Performance.enable", {"timeDomain": "threadTicks"})
     page.goto(address)
@@ -128,7 +128,7 @@ def first_paint(page: Page, address: str) -> Paint:
 
 
 def hide(page: Page, *, hidden: bool = True) -> None:
-    """What happens when somebody looks at another tab; a browser without a screen shows all of them."""
+    """Simulate a switch to another tab. A headless browser treats all tabs as visible."""
     page.evaluate(
         """(hidden) => {
             Object.defineProperty(document, "hidden", {get: () => hidden, configurable: true});
@@ -139,7 +139,7 @@ def hide(page: Page, *, hidden: bool = True) -> None:
 
 
 def complaints(page: Page) -> list[str]:
-    """Fills with what the browser complains of: a violated policy, a script that failed."""
+    """Collect the browser's errors, such as policy violations and failed scripts."""
     heard: list[str] = []
 
     def hear(message: ConsoleMessage) -> None:
@@ -153,7 +153,7 @@ def complaints(page: Page) -> list[str]:
 
 @contextlib.contextmanager
 def visiting(browser: Browser, kubeconfig: Path, folder: Path, *words: str) -> Iterator[Visitor]:
-    """Before a console of its own for that kubeconfig, started as by ``pgherd up``."""
+    """Start a console for that kubeconfig, as ``pgherd up`` does, and sign in to it."""
     link_file, log, port = folder / "console.link", folder / "console.log", str(free_port("127.0.0.1"))
     command = [sys.executable, "-m", "pgherd.ui", "--kubeconfig", str(kubeconfig), "--port", port, *words]
     command += ["--link-file", str(link_file)]

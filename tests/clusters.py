@@ -22,8 +22,9 @@ from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load
 
 QUICK = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
-"""Patroni looks every two seconds instead of ten, and a dead primary that nobody starts again is replaced after 20 s,
-the least that Patroni takes. Without failsafe mode a primary steps down 4 s after the API server is gone."""
+"""Patroni loops every 2 s instead of 10 s. A dead primary is replaced after 20 s, which is Patroni's minimum.
+Without failsafe mode, a primary steps down 4 s after the API server becomes unreachable.
+"""
 
 SYNCHRONOUS = {"synchronous_mode": True}
 CONFIRMING = ("sync_standby", "quorum_standby")
@@ -31,7 +32,7 @@ CONFIRMING = ("sync_standby", "quorum_standby")
 
 
 def manifest(name: str, **spec: Any) -> dict[str, Any]:
-    """A small cluster of two, whose Patroni is quick."""
+    """Return a small cluster of two members with short Patroni timings."""
     return {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -93,7 +94,7 @@ class Cluster:
         return next((one for one in conditions if one["type"] == kind), {})
 
     def settled(self) -> bool:
-        """The operator saw the present generation and has nothing left to do."""
+        """True if the operator has seen the current generation and has nothing left to do."""
         resource = self.resource
         status = resource.get("status", {})
         states = {one["type"]: one["status"] for one in status.get("conditions", [])}
@@ -122,7 +123,7 @@ class Cluster:
         return {name: pod for name, pod in pods.items() if re.fullmatch(rf"{re.escape(self.name)}-\d+", name)}
 
     def uids(self) -> dict[str, str]:
-        """Pod to the id that it does not share with the pod that takes its place."""
+        """Return pod name → UID."""
         return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()}
 
     def primary(self) -> str:
@@ -137,7 +138,7 @@ class Cluster:
         return sorted(name for name in self.pods() if name != primary)
 
     def patroni(self, pod: str, path: str = "cluster") -> Any:
-        """What Patroni's REST API in a pod answers; None when it does not."""
+        """Return the response of Patroni's REST API in a pod, or None if it does not answer."""
         address = self.pods()[pod]["status"].get("podIP", "")
         try:
             return self.api.pool.request("GET", f"http://{address}:8008/{path}", timeout=5.0).json()
@@ -145,21 +146,23 @@ class Cluster:
             return None
 
     def synchronous(self) -> bool:
-        """Patroni names a synchronous standby: until then nobody may take over, and afterwards nothing can be lost."""
+        """True once Patroni names a synchronous standby. Only then is a failover possible, and it loses nothing."""
         primary = self.primary()
         known = self.patroni(primary) if primary else None
         return known is not None and any(one["role"] in CONFIRMING for one in known["members"])
 
-    def well(self) -> bool:
-        """Two members as wanted, the replica synchronous: the loss of either costs no row."""
+    def healthy(self) -> bool:
+        """True for two up-to-date members with a synchronous replica, so that losing either loses no row."""
         return len(self.pods()) == 2 and self.settled() and self.synchronous()
+
+    well = healthy
 
     def children(self, plural: str, group: str = "v1") -> dict[str, Any]:
         found = self.api.get(f"{self.api.root(group)}/{plural}?labelSelector=cluster-name%3D{self.name}")["items"]
         return {one["metadata"]["name"]: one for one in found}
 
     def history(self) -> tuple[Entry, ...]:
-        """The newest entries of what the operator says that it did."""
+        """Return the newest entries of the operator's history."""
         return load(self.api.get(f"{self.core}/configmaps/{history_of(self.name)}")["data"]).entries
 
     def password(self, role: str) -> str:
@@ -168,7 +171,7 @@ class Cluster:
         return base64.b64decode(secret["data"]["password"]).decode()
 
     def service_address(self, suffix: str = "") -> str:
-        """Of the master service; ``-repl`` is the replicas'."""
+        """Return the address of the master Service, or with ``-repl`` of the replica Service."""
         return str(self.api.get(f"{self.core}/services/{self.name}{suffix}")["spec"]["clusterIP"])
 
     def connect(self, host: str = "", *, database: str = "postgres", user: str = "postgres") -> psycopg.Connection[Any]:
@@ -189,7 +192,7 @@ class Cluster:
         return row[0] if row else None
 
     def writable(self, pod: str) -> bool:
-        """Whether a client that reaches this pod could write there now."""
+        """True if a client that reaches this pod could write there now."""
         address = self.pods()[pod]["status"].get("podIP", "")
         try:
             return self.ask("SELECT NOT pg_is_in_recovery()", address) is True
@@ -198,16 +201,17 @@ class Cluster:
 
 
 IMPATIENT = {"keepalives_idle": 5, "keepalives_interval": 2, "keepalives_count": 3, "tcp_user_timeout": 10_000}
-"""A client that notices when nobody is there any more. It sets no time limit to a statement: one that ends the wait for
-the synchronous replica is acknowledged, with a warning."""
+"""Connection options that detect a dead server quickly. There is no statement timeout, because a commit that is
+cancelled while it waits for the synchronous replica is still acknowledged, with a warning.
+"""
 
 
 @dataclass
 class Writer:
-    """A client that writes and remembers what was acknowledged; it reconnects for ever.
+    """A client that writes, records acknowledged rows and always reconnects.
 
-    Through the service, or to one address, for as long as that one is the primary's. ``enter`` takes it into another
-    network first.
+    It connects through the Service, or to one address while that is the primary. ``enter`` first moves it into another
+    network.
     """
 
     cluster: Cluster
@@ -234,7 +238,7 @@ class Writer:
         self._thread.join(60)
 
     def progress(self, rows: int = 20) -> None:
-        """Wait until so many more rows are acknowledged."""
+        """Wait until this many more rows are acknowledged."""
         target = len(self.acknowledged) + rows
         try:
             eventually(lambda: len(self.acknowledged) >= target, f"{rows} more rows are written")
@@ -244,8 +248,8 @@ class Writer:
             raise
 
     def lost(self) -> set[int]:
-        """Acknowledged rows that are not there."""
-        acknowledged = set(self.acknowledged)  # before the look: what comes later need not be in it
+        """Return the acknowledged rows that are missing."""
+        acknowledged = set(self.acknowledged)  # before the query, which may miss later rows
         with self.cluster.connect() as session:
             found = {row[0] for row in session.execute(self._sql("SELECT number FROM {}"))}
         return acknowledged - found

@@ -1,6 +1,6 @@
-"""What was foretold of a cluster, compared with the steps that its operator then takes and with what clients notice.
+"""Compares a forecast with the steps that the operator then takes and with the impact on clients.
 
-The words of both are the same: ``pgherd plan`` and ``--dry-run`` print a step as the operator logs it.
+``pgherd plan`` and ``--dry-run`` print a step exactly as the operator logs it.
 """
 
 from __future__ import annotations
@@ -26,31 +26,31 @@ from platforms import Platform, eventually
 
 logger = logging.getLogger(__name__)
 PAUSES_WRITES = tuple(str(impact) for impact in Impact if impact.pauses_writes)
-"""Impacts, of which each may cost a writer its session once."""
+"""Impacts that may each end a writer's session once."""
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
-"""An outcome names the time at which it will have come."""
+"""Matches the expected time in an outcome."""
 OF_OPERATION = "(PostgresOperation "
-"""Before the name of the operation that a step is for."""
+"""Precedes the name of the operation that a step belongs to."""
 UNNOTICED = (Impact.NONE, Impact.RELOAD)
 
 
 @dataclass(frozen=True)
-class ForetoldStep:
-    """``begins``: when the maintenance window opens that it waits for."""
+class ForecastStep:
+    """A forecast step. ``begins`` is the start of the maintenance window that it waits for."""
 
     step: str
     impact: str = Impact.NONE
     begins: str | None = None
 
     @classmethod
-    def read(cls, entry: Mapping[str, Any]) -> ForetoldStep:
-        """From the JSON of ``pgherd plan``."""
+    def read(cls, entry: Mapping[str, Any]) -> ForecastStep:
+        """Parse a step from the JSON of ``pgherd plan``."""
         return cls(entry["step"], entry["impact"], entry.get("begins"))
 
 
 @dataclass
 class Comparison:
-    """One cluster with its clients, and how each change went otherwise than foretold."""
+    """One cluster with its clients, and the differences between each change and its forecast."""
 
     platform: Platform
     cluster: Cluster
@@ -60,25 +60,25 @@ class Comparison:
     differences: dict[str, Any] = field(default_factory=dict)
 
     def make(self, title: str, change: Mapping[str, Any]) -> None:
-        """Foretell a change of the manifest, make it, and compare."""
-        self.follow(title, self.foretell(change), lambda: apply(self.cluster, self.resource))
+        """Forecast a change of the manifest, apply it, and compare."""
+        self.follow(title, self.forecast(change), lambda: apply(self.cluster, self.resource))
 
-    def foretell(self, change: Mapping[str, Any]) -> list[ForetoldStep]:
-        """What ``pgherd plan -f -`` says, as a pipeline calls it. Exit code 2 says that something would happen."""
+    def forecast(self, change: Mapping[str, Any]) -> list[ForecastStep]:
+        """Run ``pgherd plan -f -`` as a pipeline would. Exit code 2 means that there are changes."""
         self.resource["spec"] = merged(self.resource["spec"], change)
         done = self.command("plan", "-f", "-", "-o", "json", text=yaml.safe_dump(self.resource))
         assert done.returncode == 2, done.stderr
         ahead = json.loads(done.stdout)
         assert ahead["notSeen"] == []
-        return [ForetoldStep.read(entry) for entry in ahead["steps"]]
+        return [ForecastStep.read(entry) for entry in ahead["steps"]]
 
     def operate(self, action: str, *arguments: str) -> None:
-        """``pgherd switchover`` or one of its sisters: first as a dry run, then in earnest."""
+        """Run an operation such as ``pgherd switchover``, first with ``--dry-run`` and then for real."""
         title = f"pgherd {' '.join((action, *arguments))}"
         dry = self.command(action, self.cluster.name, *arguments, "--dry-run")
         assert dry.returncode == 0, dry.stderr
         *lines, outcome = dry.stdout.splitlines()
-        ahead = [ForetoldStep(*re.fullmatch(r"(.*?)(?:   \[(.*)\])?", line).groups(Impact.NONE)) for line in lines]  # type: ignore[union-attr]
+        ahead = [ForecastStep(*re.fullmatch(r"(.*?)(?:   \[(.*)\])?", line).groups(Impact.NONE)) for line in lines]  # type: ignore[union-attr]
         ended: list[str] = []
 
         def act() -> None:
@@ -87,15 +87,15 @@ class Comparison:
 
         self.follow(title, ahead, act)
         if TIME.sub("", outcome.removeprefix("outcome: ")) not in TIME.sub("", ended[0]):
-            self.differences[f"{title}: the outcome"] = {"foretold": outcome, "ended": ended[0]}
+            self.differences[f"{title}: the outcome"] = {"forecast": outcome, "ended": ended[0]}
 
-    def follow(self, title: str, ahead: Sequence[ForetoldStep], act: Callable[[], object]) -> None:
-        """Compare what follows from ``act`` with what was foretold."""
+    def follow(self, title: str, ahead: Sequence[ForecastStep], act: Callable[[], object]) -> None:
+        """Compare the effects of ``act`` with the forecast."""
         expected = [item.step for item in ahead]
         before, cuts = len(self.taken()), (self.writer.cuts, self.reader.cuts)
         act()
         try:
-            # Patroni tells of a pending restart a while after the change; meanwhile all is well.
+            # Patroni reports a pending restart with a delay. Until then the cluster appears settled.
             eventually(lambda: len(self.taken()) >= before + len(expected), title)
         except AssertionError:
             self.differences[f"{title}: less was done"] = True
@@ -103,9 +103,9 @@ class Comparison:
         if members:
             self.cluster.wait_settled(members=members)
         steps = self.taken()[before:]
-        logger.info("%s: %s", title, "as foretold" if steps == expected else f"foretold {expected}, done {steps}")
+        logger.info("%s: %s", title, "as forecast" if steps == expected else f"forecast {expected}, done {steps}")
         if steps != expected:
-            self.differences[title] = {"foretold": expected, "done": steps}
+            self.differences[title] = {"forecast": expected, "done": steps}
         impacts = Counter(item.impact for item in ahead if item.impact not in UNNOTICED)
         allowed = sum(impacts[impact] for impact in PAUSES_WRITES)
         if self.writer.cuts - cuts[0] > allowed:
@@ -114,15 +114,15 @@ class Comparison:
             self.differences[f"{title}: a reader noticed"] = (self.reader.cuts - cuts[1], dict(impacts))
 
     def taken(self) -> list[str]:
-        """The steps of the cluster, from the operator's log.
+        """Return the cluster's steps from the operator's log.
 
-        One that was refused and asked for again counts once, and so does one that an operation repeats until its effect
-        shows, which has no second effect. What an operation writes down of itself does not count.
+        A retried step counts once. So does a step that an operation repeats until its effect shows. An operation's own
+        status updates do not count.
         """
         text = self.platform.operator.log.read_text()
         lines = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
         about = f"{self.platform.api.namespace}/{self.cluster.name}: "
-        refused, former = False, ""
+        refused, previous = False, ""
         steps: list[str] = []
         for line in lines:
             message = line["message"]
@@ -132,15 +132,15 @@ class Comparison:
                 refused = True
             elif line["logger"] == "pgherd.controllers.postgresql" and line["level"] == "info":
                 step = without_reason(message.removeprefix(about))
-                again = (refused and steps and steps[-1] == step) or (OF_OPERATION in message and message == former)
+                again = (refused and steps and steps[-1] == step) or (OF_OPERATION in message and message == previous)
                 if not again and not step.startswith("set the phase to "):
                     steps.append(step)
-                    former = message
+                    previous = message
                 refused = False
         return steps
 
     def command(self, *arguments: str, text: str = "") -> subprocess.CompletedProcess[str]:
-        """``pgherd`` as people and pipelines call it."""
+        """Run ``pgherd`` as a separate process."""
         where = ["--kubeconfig", str(self.platform.kubeconfig), "-n", self.platform.api.namespace]
         return subprocess.run(
             [sys.executable, "-m", "pgherd.cli", *where, *arguments],
@@ -153,7 +153,7 @@ class Comparison:
 
 @contextlib.contextmanager
 def compared(platform: Platform, cluster: Cluster, **spec: Any) -> Iterator[Comparison]:
-    """A new cluster with a writer and a reader. At the end both must have worked, and nothing must have differed."""
+    """Yield a new cluster with a writer and a reader. At the end, both must have worked and all forecasts matched."""
     resource = manifest(cluster.name, **spec)
     members = resource["spec"]["numberOfInstances"]
     apply(cluster, resource)
@@ -165,14 +165,14 @@ def compared(platform: Platform, cluster: Cluster, **spec: Any) -> Iterator[Comp
 
 
 def apply(cluster: Cluster, resource: Mapping[str, Any]) -> None:
-    """As ``pgherd apply`` does it: only so do fields go that the manifest has no more."""
+    """Apply like ``pgherd apply``, which also removes fields that the manifest no longer has."""
     query = "?fieldManager=pgherd-cli&force=true"
-    former = cluster.api.find(cluster.path) or {}
-    cluster.api.call("PATCH", cluster.path + query, without_emptied(resource, former), "application/apply-patch+yaml")
+    previous = cluster.api.find(cluster.path) or {}
+    cluster.api.call("PATCH", cluster.path + query, without_emptied(resource, previous), "application/apply-patch+yaml")
 
 
 def without_reason(text: str) -> str:
-    """A reason may hold brackets itself."""
+    """Strip the reason, which may itself contain brackets."""
     depth = 0
     for position in range(len(text) - 1, -1, -1):
         depth += (text[position] == ")") - (text[position] == "(")

@@ -29,7 +29,7 @@ MANIFEST = {
 def context(
     spec: dict[str, Any] | None = None, config: dict[str, dict[str, Any]] | None = None, **credentials: str
 ) -> Context:
-    """``credentials``: role → the login in its Secret; the password is always the same."""
+    """Return a context. ``credentials`` maps a role to the login in its Secret. All passwords are equal."""
     manifest = copy.deepcopy(MANIFEST)
     manifest["spec"] |= spec or {}  # type: ignore[operator]
     configuration = OperatorConfiguration()

@@ -17,7 +17,7 @@ from pgarchive.wal import WalArchive
 
 
 class DyingStore:
-    """Hands on all calls; kills its process before or after the ``fatal`` one, counted from 1. 0 kills nobody."""
+    """Forwards all calls, and kills its process before or after call number ``fatal``. 0 never kills."""
 
     def __init__(self, store: Store, fatal: int, *, after: bool) -> None:
         self._store, self._fatal, self._after, self._calls = store, fatal, after, 0
@@ -63,7 +63,7 @@ class DyingStore:
 
 
 def archive_waiting(data: Path, variables: Mapping[str, str], fatal: int, after: bool) -> None:
-    """What PostgreSQL does with the files that wait: ask for each, and note that it is archived."""
+    """Archive the waiting files as PostgreSQL does: request each one, then mark it as done."""
     store = DyingStore(open_store(variables), fatal, after=after)
     service = Service(data, WalArchive(store, codec_of(variables)), Volume.of(data, variables))
     status = data / "pg_wal" / "archive_status"
@@ -74,7 +74,7 @@ def archive_waiting(data: Path, variables: Mapping[str, str], fatal: int, after:
 
 def survives(data: Path, variables: Mapping[str, str], fatal: int = 0, *, after: bool = False) -> bool:
     """Run ``archive_waiting`` in a process of its own; False when that was killed."""
-    # Threads of this process, which obstore has, would be missing in a direct copy of it.
+    # A plain fork would lack obstore's threads.
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(["dying_store"])
     process = context.Process(target=archive_waiting, args=(data, dict(variables), fatal, after))

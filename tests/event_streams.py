@@ -1,4 +1,4 @@
-"""The definition of event streams, as short as people write it for a test: it declares no fields."""
+"""A minimal CRD for event streams. It declares no fields."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Programs that tests need and nobody has to install: fetched once per machine and user, whole or not there."""
+"""Downloads the programs that tests need, atomically and once per machine and user."""
 
 from __future__ import annotations
 

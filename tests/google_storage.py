@@ -1,7 +1,7 @@
-"""Google Cloud Storage as obstore sees it: the calls of its XML interface, in memory, with faults on demand.
+"""An in-memory Google Cloud Storage with the XML calls that obstore uses, and faults on demand.
 
-There is no server by Google for this interface, and others speak the JSON one only. What this one accepts proves that
-our calls go together; it says nothing about the real service.
+Google publishes no server for this interface, and other emulators support only the JSON one. This server shows that our
+calls are consistent. It proves nothing about the real service.
 """
 
 from __future__ import annotations
@@ -23,23 +23,23 @@ _XML = '<?xml version="1.0" encoding="UTF-8"?>'
 
 @dataclass
 class Faults:
-    """What the next requests meet."""
+    """Faults for the next requests."""
 
     errors: int = 0
     """Requests that are answered by 500."""
     delay: float = 0
     """Seconds before each answer."""
     cut: int = 0
-    """Answers with content that end in the middle, and their connections with them."""
+    """Number of responses whose body and connection end early."""
     keeps: bool = False
     """Deletions are refused, as in a bucket that protects backups."""
     hides: bool = False
-    """Whoever may not list a bucket is refused what it does not have."""
+    """Without permission to list the bucket, a missing object is reported as forbidden."""
 
 
 @dataclass
 class Storage:
-    """``objects`` by name; ``address`` as ``GCS_ENDPOINT`` wants it."""
+    """The stored ``objects`` by name, and the ``address`` for ``GCS_ENDPOINT``."""
 
     address: str = ""
     objects: dict[str, bytes] = field(default_factory=dict)
@@ -76,7 +76,7 @@ class _Handler(BaseHTTPRequestHandler):
     storage: Storage
 
     def log_message(self, *_: object) -> None:
-        """Tests are quiet."""
+        """Suppress the request log."""
 
     def _request(self) -> tuple[str, dict[str, str], bytes]:
         """(name of the object, query, content)."""

@@ -1,10 +1,10 @@
-"""What no end-to-end test may ever see broken, watched on every platform for as long as it runs.
+"""Invariants that are watched on every platform during all end-to-end tests.
 
-* Never two writable primaries (:mod:`one_primary`).
-* No empty or stale copy leads (:mod:`promotions`).
-* The last good copy stays: while a cluster is wanted, nobody deletes the volume of the member that leads, or led last.
+* There are never two writable primaries (:mod:`one_primary`).
+* No empty or stale copy becomes leader (:mod:`promotions`).
+* While a cluster exists, the volume of its current or last leader is never deleted.
 
-``e2e/conftest.py`` asks after each test, which fails if it broke something.
+``e2e/conftest.py`` checks them after each test, and fails the test that broke one.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from promotions import Promotions
 
 PAUSE = 0.5
 ADDRESS = re.compile(r"://([^:/]+):\d+/")
-"""In the annotation ``status``, by which Patroni says where PostgreSQL listens."""
+"""Matches PostgreSQL's address in Patroni's ``status`` annotation."""
 
 
 class Invariants:
@@ -46,11 +46,11 @@ class Invariants:
         return self
 
     def __exit__(self, *_: object) -> None:
-        """The threads end with the next answer that they get."""
+        """Stop watching. The threads end after their next response."""
         self._stop.set()
 
     def take(self) -> set[str]:
-        """What was broken since the last call."""
+        """Return the violations since the last call."""
         taken = {*self._broken, *self._primaries.broken}
         self._broken.clear()
         self._primaries.broken.clear()
@@ -62,7 +62,7 @@ class Invariants:
         asking.cancel()
 
     def _watch(self, plural: str, see: Callable[[Mapping[str, Any], bool], None]) -> None:
-        """Tell all changes, in their order; (object, whether it was deleted)."""
+        """Report all changes in order, as (object, is deleted)."""
         revision = ""
         while not self._stop.is_set():
             try:
@@ -77,7 +77,7 @@ class Invariants:
                     if event["type"] != "ERROR":
                         see(event["object"], event["type"] == "DELETED")
             except (ApiRefusal, urllib3.exceptions.HTTPError, ValueError):
-                self._stop.wait(PAUSE)  # the API server is away, which is what some tests are about
+                self._stop.wait(PAUSE)  # some tests stop the API server
 
     def _events(self, plural: str, revision: str) -> Iterator[Any]:
         path = f"{self.api.root()}/{plural}?watch=true&timeoutSeconds=60&resourceVersion={revision}"
@@ -107,7 +107,7 @@ class Invariants:
         resource = self.api.find(f"{self.api.root('acid.zalan.do/v1')}/postgresqls/{cluster}")
         if resource is None or resource["metadata"].get("deletionTimestamp"):
             return
-        # A new cluster of the same name has nothing to do with the volumes of the former one.
+        # A new cluster with the same name is unrelated to the volumes of the previous one.
         if resource["metadata"]["creationTimestamp"] <= metadata["creationTimestamp"]:
             self._broken.append(f"{cluster}: the volume of {member}, which leads, was deleted")
 

@@ -107,7 +107,7 @@ SMALL_SET = {
 
 
 def deep(obj: dict[str, Any], *path: str, to: Any) -> dict[str, Any]:
-    """A copy with one value changed (None takes it away)."""
+    """Return a copy with one value changed. None removes it."""
     head, *rest = path
     out = dict(obj)
     if rest:

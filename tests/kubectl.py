@@ -1,4 +1,4 @@
-"""kubectl 1.34, a judge that nobody here wrote."""
+"""The real kubectl 1.34, as an independent client."""
 
 from __future__ import annotations
 
@@ -14,13 +14,15 @@ from api.scripts import program
 
 @pytest.fixture(scope="session")
 def kubectl_path() -> Path:
-    """Skips where it can be had neither from the network nor from this machine."""
+    """Return the path of kubectl. Skip the test if it is neither installed nor downloadable."""
     return program("kubectl")
 
 
 @dataclass(frozen=True)
 class Kubectl:
-    """``kubectl("get", "pods")``; ``stdin=`` feeds it, ``fails=True`` wants a failure. Returns all that it says."""
+    """Runs ``kubectl("get", "pods")`` and returns all output. ``stdin=`` is its input. ``fails=True`` expects an
+    error.
+    """
 
     binary: Path
     kubeconfig: Path
@@ -39,5 +41,5 @@ class Kubectl:
 
     @property
     def environment(self) -> dict[str, str]:
-        """Nothing of the person's own: a home for its cache of discovery."""
+        """Return an environment without the user's settings, with a separate home for the discovery cache."""
         return {"HOME": str(self.home), "PATH": os.environ["PATH"]}

@@ -1,7 +1,7 @@
-"""A real cluster: that of KUBECONFIG, from inside its network. Each platform has a namespace of its own there.
+"""The real cluster in KUBECONFIG, used from inside its network. Each platform has its own namespace.
 
-With the cluster of `make kubernetes` (whose `enter` sets PGHERD_KUBERNETES_HOME) the tests may do what the owner of the
-machines may; with any other they use the API only.
+On the cluster of `make kubernetes`, whose `enter` sets PGHERD_KUBERNETES_HOME, tests may also control the machines. On
+any other cluster they use only the API.
 """
 
 from __future__ import annotations
@@ -32,8 +32,9 @@ CONTROL_PLANE = "control-plane"
 API_SERVER = "kube-apiserver"
 CLONE_NEWNET = 0x40000000
 CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
-"""Die with the API server, as on one machine. Those that live through several of its deaths are refused by the next
-ones, whose RBAC is not read yet, and back off: for a minute and more no pod would be made."""
+"""These are killed with the API server, as on a single machine. Otherwise a restarted API server refuses them until
+it has read its RBAC rules. They then back off, and no pod is created for over a minute.
+"""
 
 
 def version() -> str:
@@ -46,20 +47,20 @@ def image(name: str) -> str:
 
 
 def kubeconfig() -> Path:
-    """AssertionError where there is none: the tests run inside the cluster's network."""
+    """Return the kubeconfig. Raise AssertionError without one, because tests must run in the cluster's network."""
     path = os.environ.get("KUBECONFIG", "")
     assert path, "no KUBECONFIG. Start the tests with make test-kubernetes"
     return Path(path)
 
 
 def owned() -> bool:
-    """The cluster is that of `make kubernetes`."""
+    """True for the cluster of `make kubernetes`."""
     home = os.environ.get("PGHERD_KUBERNETES_HOME", "")
     return bool(home) and kubeconfig() == Path(home) / "credentials/admin.kubeconfig"
 
 
 def offers() -> frozenset[str]:
-    """What may be asked of this cluster."""
+    """Return the capabilities of this cluster."""
     if owned():
         recorded = os.environ.get("PGHERD_RECORDED_RIGHTS")
         rights = frozenset({"rights"} if recorded and any(Path(recorded).iterdir()) else ())
@@ -69,19 +70,19 @@ def offers() -> frozenset[str]:
 
 
 def audit_log() -> Path | None:
-    """The API server's, of our own cluster; of any other we know none."""
+    """Return the API server's audit log. It is known only for the cluster of `make kubernetes`."""
     return Path(os.environ["PGHERD_KUBERNETES_HOME"]) / CONTROL_PLANE / "log/audit.log" if owned() else None
 
 
 def hack(*words: str) -> str:
-    """`python3 hack/kubernetes …`: what it prints; CalledProcessError if it fails."""
+    """Run `python3 hack/kubernetes …` and return its output. Raise CalledProcessError if it fails."""
     command = [sys.executable, str(HACK), *words]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=300).stdout
 
 
 @dataclass
 class KubernetesPlatform(Platform):
-    """Of a namespace; the nodes belong to all."""
+    """One namespace of a real cluster. The nodes are shared."""
 
     offers: ClassVar[frozenset[str]] = frozenset()
 
@@ -103,7 +104,7 @@ class KubernetesPlatform(Platform):
         return str(self.api.get(f"{self.core}/pods/{pod}")["spec"]["nodeName"])
 
     def join_network(self, node: str) -> None:
-        """What this thread connects from now on, it connects as somebody on that node would."""
+        """Make this thread's later connections from that node's network."""
         machine = re.search(rf"^{node} .* process (\d+)", hack("status"), re.MULTILINE)
         assert machine, f"{node} does not run"
         with Path(f"/proc/{machine[1]}/ns/net").open() as network:
@@ -113,7 +114,7 @@ class KubernetesPlatform(Platform):
 
     @contextlib.contextmanager
     def staying_dead(self, pod: str) -> Iterator[None]:
-        """Its node's kubelet stands still: containers that run go on."""
+        """Suspend the kubelet of the pod's node. Running containers continue."""
         node = self.node_of(pod)
         hack("component", node, "kubelet", "off")
         try:
@@ -122,7 +123,7 @@ class KubernetesPlatform(Platform):
             hack("component", node, "kubelet", "on")
 
     def pids(self, pod: str) -> dict[int, str]:
-        """Every process of every container is visible on the machine that all nodes are made of."""
+        """Return the pod's processes. They are all visible on the host that runs the nodes."""
         status = self.api.get(f"{self.core}/pods/{pod}")["status"]
         ids = [one.get("containerID", "").rpartition("/")[2] for one in status.get("containerStatuses", [])]
         return command_lines([pid for mark in ids if mark for pid in _members(mark)])
@@ -151,12 +152,12 @@ CONFIGURATION = {
 
 @contextlib.contextmanager
 def platform(configuration: Mapping[str, Any], rights: Callable[..., Granted] = render) -> Iterator[KubernetesPlatform]:
-    """A namespace with an operator for it, which has these rights; nothing of it is left afterwards."""
+    """Yield a namespace with an operator that has these permissions, and remove everything afterwards."""
     home = Path(tempfile.mkdtemp(prefix="pgherd-e2e-"))
     api = Api.of_kubeconfig(kubeconfig(), f"e2e-{secrets.token_hex(3)}")
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "kubeconfig"), "run", "--kubeqps", "500"]
     operator = Kept(command, home / "operator.log", operator_environment(api.namespace, api.namespace))
-    # A role for the pods of this platform alone, so that nobody else's end takes it away.
+    # Each platform has its own role for pods, so that the end of another platform cannot remove it.
     own = {"kubernetes": {"pod_service_account_name": f"postgres-pod-{api.namespace}"}}
     images = {
         "docker_image": image("postgres"),
@@ -187,9 +188,9 @@ WORKLOADS = (("apps/v1", "statefulsets"), ("apps/v1", "deployments"), ("batch/v1
 
 
 def _remove(made: KubernetesPlatform) -> None:
-    """The namespace with everything in it; its operator is gone, so nobody else takes the finalizers off.
+    """Remove the namespace and its content, including finalizers, because the operator has stopped.
 
-    Its pods go first: Kubernetes looks again at a namespace that still had some after half of their grace, 150 s.
+    Pods are deleted first. Otherwise Kubernetes rechecks the namespace only after half their grace period, 150 s.
     """
     api, path = made.api, f"/api/v1/namespaces/{made.api.namespace}"
     for group, plural in WORKLOADS:
@@ -199,7 +200,7 @@ def _remove(made: KubernetesPlatform) -> None:
     eventually(lambda: api.call("DELETE", path), "the namespace is going")
 
     def gone() -> bool:
-        # An operator that was just killed may have put them there a moment ago.
+        # An operator that was just killed may have added them again.
         for one in api.get(made.resources)["items"]:
             if one["metadata"].get("finalizers"):
                 with contextlib.suppress(ApiRefusal):

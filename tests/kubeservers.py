@@ -32,7 +32,7 @@ from pauses import pauses
 from system_processes import signal_all
 
 DEADLINE = 120.0
-"""Seconds; generous, the machine may be slow."""
+"""Deadline in seconds. It is generous because the machine may be slow."""
 TOKEN = "envtest-admin"
 
 
@@ -56,7 +56,7 @@ class Answer:
 
 @dataclass(frozen=True)
 class KubeServer:
-    """Where an API server is. ``name`` is ``localkube`` or ``kubernetes``."""
+    """The address of an API server. ``name`` is ``localkube`` or ``kubernetes``."""
 
     name: str
     url: str
@@ -65,7 +65,7 @@ class KubeServer:
     pool: urllib3.PoolManager = field(repr=False)
 
     def call(self, method: str, path: str, body: Any = None, **headers: str) -> Answer:
-        """One request; ``headers`` with underscores for dashes. A body of text goes as it is."""
+        """Send one request. Underscores in ``headers`` become dashes. A text body is sent unchanged."""
         sent = {"Authorization": f"Bearer {self.token}", "Accept": "application/json"}
         if body is not None:
             sent["Content-Type"] = "application/json"
@@ -110,7 +110,7 @@ def free_port(address: str) -> int:
 
 
 def own_address() -> str:
-    """A loopback address that no other test process of this moment uses."""
+    """Return a loopback address that no other running test process uses."""
     return f"127.{100 + os.getpid() // 250 % 100}.{os.getpid() % 250}.1"
 
 
@@ -152,7 +152,7 @@ def end(process: subprocess.Popen[str]) -> None:
 
 @pytest.fixture(scope="session")
 def localkube_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
-    """One for the session; tests keep apart by namespaces."""
+    """One server per session. Tests use separate namespaces."""
     with run_localkube(tmp_path_factory.mktemp("localkube"), "--test-faults") as server:
         yield server
 
@@ -283,7 +283,7 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
 
 @pytest.fixture(scope="session", params=["localkube", "kubernetes"])
 def kube(request: pytest.FixtureRequest) -> KubeServer:
-    """The same test on both."""
+    """Run the test on localkube and on a real API server."""
     server: KubeServer = request.getfixturevalue(f"{request.param}_server")
     return server
 

@@ -64,7 +64,7 @@ class LocalMachine:
         return self.api.create("pods", body)
 
     async def until(self, what: str, ready: Callable[[], T], seconds: float = PATIENCE) -> T:
-        """The first true answer; an object that is not there (yet) counts as no."""
+        """Return the first true result. A missing object counts as false."""
         end = time.monotonic() + seconds
         answer: object = None
         while time.monotonic() < end:
@@ -107,7 +107,7 @@ class LocalMachine:
 
 @contextlib.asynccontextmanager
 async def local_machine(home: Path | None = None, **settings: Any) -> AsyncIterator[LocalMachine]:
-    """``home`` is kept, with its pods, if it is given; else everything is ended and removed."""
+    """Run a localkube. If ``home`` is given, it is kept with its pods. Otherwise everything is stopped and removed."""
     place = home or Path(tempfile.mkdtemp(prefix="lk-"))
     place.chmod(0o755)
     network = settings.pop("network", f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24")
@@ -127,6 +127,6 @@ async def local_machine(home: Path | None = None, **settings: Any) -> AsyncItera
         await cluster.stop()
         if home is None:
             await end_pods(place)
-            # A pod that was being deleted is being removed by a thread of ours, and two may trip over each other.
+            # One of our threads may still be removing a deleted pod, and two removals can collide.
             while place.exists():
                 shutil.rmtree(place, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""The whole system as processes: a localkube and an operator, as `pgherd up` starts them, ended by their pids."""
+"""The whole system as processes: localkube and an operator, started as by `pgherd up`."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ USUAL = {
 
 @dataclass
 class LocalkubePlatform(Platform):
-    """With faults, scripted."""
+    """A localkube with scripted faults."""
 
     offers: ClassVar[frozenset[str]] = frozenset({"faults", "processes", "control-plane", "folders"}) | (
         {"full-volumes"} if os.geteuid() == 0 else set()
@@ -71,13 +71,13 @@ class LocalkubePlatform(Platform):
         return {(one["verb"], one["resource"]): one["count"] for one in self.api.get("/faults")["counts"]}
 
     def writes(self) -> dict[tuple[str, str], int]:
-        """Those of :meth:`calls` that write; the Lease is written all the time."""
+        """Return the writes among :meth:`calls`, except for the constantly renewed Lease."""
         quiet = ("get", "list", "watch")
         calls = self.calls().items()
         return {call: count for call, count in calls if call[0] not in quiet and not call[1].startswith("leases.")}
 
     def struck(self) -> bool:
-        """Every fault that stands was met."""
+        """True if every active fault was triggered."""
         return all(rule["hits"] for rule in self.api.get("/faults")["rules"])
 
     @contextlib.contextmanager
@@ -89,7 +89,7 @@ class LocalkubePlatform(Platform):
             self.clear_faults()
 
     def volume(self, pod: str) -> Path:
-        """The folder that a member's volume is."""
+        """Return the folder of a member's volume."""
         claim = self.api.get(f"{self.core}/persistentvolumeclaims/pgdata-{pod}")
         return claim_directory(self.home, claim)
 
@@ -104,8 +104,8 @@ class LocalkubePlatform(Platform):
 def platform(
     configuration: Mapping[str, Any], rights: Callable[..., Granted] = render, *, limited: bool = False
 ) -> Iterator[LocalkubePlatform]:
-    """A fresh one, ended with everything that it started; ``limited``: volumes have the size of their claims."""
-    # So that a pod orphaned by a killed localkube is ours to wait for, and nobody's zombie.
+    """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
+    # Adopt the pods of a killed localkube, so that they do not remain as zombies.
     ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)
     home = Path(tempfile.mkdtemp(prefix="pgh-", dir="/var/tmp"))
     home.chmod(0o755)
@@ -149,10 +149,10 @@ def platform(
 def _account(
     made: LocalkubePlatform, configuration: Mapping[str, Any], rights: Callable[..., Granted]
 ) -> Account | None:
-    """The operator's; where no Helm says what it may do, the operator is the administrator.
+    """Create the operator's account. Without Helm to render its permissions, the operator is the administrator.
 
-    localkube refuses nobody, but its audit log shows at the end what was used. Rights that are not exact have to be
-    refused, so that the operator does without them: by scripted faults.
+    localkube enforces no permissions, but its audit log shows which were used. If the permissions are not exact,
+    scripted faults refuse the missing ones, so that the operator has to work without them.
     """
     if rights is render and helm() is None:
         (made.home / "operator").symlink_to(made.kubeconfig)
@@ -170,13 +170,13 @@ def _account(
 
 
 def _images() -> dict[str, Any]:
-    """Those of ``pgherd up``, and what people use in a pod."""
+    """Return the images of ``pgherd up``, plus common tools for use in pods."""
     patronictl = {"programs": {"patronictl": ["{python}", "-c", "from patroni.ctl import ctl; ctl()"]}}
     return merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
 
 
 def _end_leftovers(home: Path) -> None:
-    """What a failed test left running below this home."""
+    """Kill the processes that a failed test left running under this home."""
     for folder in Path("/proc").iterdir():
         if folder.name.isdigit() and int(folder.name) != os.getpid():
             with contextlib.suppress(OSError):

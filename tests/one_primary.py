@@ -1,8 +1,7 @@
-"""Whether two members of a cluster could be written to at the same time, by their own answers.
+"""Detects two writable members of one cluster at the same time, by querying them.
 
-A session ends when PostgreSQL stops being a primary, because that takes a restart. So one session that answers
-"writable" twice proves that its member was writable all the time between. A member that does not answer in time is
-writable to nobody, and its session is given up.
+Demotion requires a restart, which ends all sessions. A session that answers "writable" twice therefore proves that its
+member was writable in between. A member that does not answer in time counts as not writable, and its session is closed.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ WRITABLE = "SELECT NOT pg_catalog.pg_is_in_recovery()"
 
 @dataclass
 class Span:
-    """A time in which a member could be written to. Monotonic seconds; the end moves."""
+    """A period in which a member was writable, in monotonic seconds. The end moves forward."""
 
     begin: float
     end: float = 0
@@ -36,19 +35,19 @@ class Span:
 
 @dataclass
 class OnePrimary:
-    """``password``: that of a cluster's superuser ``postgres``. ``addresses``: member → where it listens; it changes.
+    """Watches one cluster. ``password`` is that of ``postgres``. ``addresses`` maps members to current addresses.
 
-    A member is named as its pod: cluster, hyphen, number.
+    A member has the name of its pod: cluster, hyphen, number.
     """
 
     password: Callable[[str], str]
     addresses: dict[str, str] = field(default_factory=dict)
     spans: dict[str, Span] = field(default_factory=dict)
-    """The latest of each member."""
+    """The latest span of each member."""
     broken: list[str] = field(default_factory=list)
 
     async def ask(self) -> None:
-        """Until it is cancelled."""
+        """Query a member until cancelled."""
         async with asyncio.TaskGroup() as sessions:
             asked: dict[str, asyncio.Task[None]] = {}
             while True:
@@ -81,7 +80,7 @@ class OnePrimary:
                     await asyncio.sleep(PAUSE)
 
     def second_primaries(self, member: str) -> Iterator[str]:
-        """Others of its cluster that could be written to in the latest span of this one."""
+        """Return the other members that were writable during this member's latest span."""
         cluster = member.rpartition("-")[0]
         for other, span in self.spans.items():
             if other != member and other.rpartition("-")[0] == cluster and span.overlaps(self.spans[member]):

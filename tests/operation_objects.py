@@ -1,4 +1,4 @@
-"""``PostgresOperation`` objects as people create them."""
+"""``PostgresOperation`` objects as users create them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from clusters import Cluster
 def operation(
     action: str, name: str = "wish", *, status: Mapping[str, Any] | None = None, created: str = "11:59:30", **spec: Any
 ) -> dict[str, Any]:
-    """An object as people create it; ``arguments`` of the action among the keywords."""
+    """Return an operation as a user would write it. The keywords may include the action's ``arguments``."""
     own = {key: spec.pop(key) for key in ("approved", "startingDeadlineSeconds") if key in spec}
     return {
         "apiVersion": "pgherd.io/v1alpha1",
@@ -25,10 +25,10 @@ def operation(
 
 def begin(cluster: Cluster, action: str, name: str, **arguments: str) -> None:
     """Create the operation for a running cluster."""
-    wish = operation(action, f"{cluster.name}-{name}", **arguments)
-    wish["metadata"] = {"name": wish["metadata"]["name"]}
-    wish["spec"]["cluster"] = cluster.name
-    cluster.api.call("POST", _objects(cluster), wish)
+    request = operation(action, f"{cluster.name}-{name}", **arguments)
+    request["metadata"] = {"name": request["metadata"]["name"]}
+    request["spec"]["cluster"] = cluster.name
+    cluster.api.call("POST", _objects(cluster), request)
 
 
 def ended(cluster: Cluster, name: str) -> Mapping[str, Any]:
@@ -43,7 +43,7 @@ def ended(cluster: Cluster, name: str) -> Mapping[str, Any]:
 
 
 def ask(cluster: Cluster, action: str, name: str, **arguments: str) -> Mapping[str, Any]:
-    """Both."""
+    """Create an operation and wait for its end."""
     begin(cluster, action, name, **arguments)
     return ended(cluster, name)
 

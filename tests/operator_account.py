@@ -1,9 +1,9 @@
-"""The operator under test has the rights of the chart and no others; so have its database pods.
+"""Gives the operator under test and its database pods exactly the chart's permissions.
 
-:func:`render` is what the chart grants (`helm template` with the platform's configuration), :meth:`Account.install`
-makes it and a kubeconfig of that ServiceAccount. Where the platform keeps an audit log, :meth:`Account.check` compares
-what was used with what was granted, and writes both down in the folder PGHERD_RECORD_RIGHTS, if that is set, so that
-several test processes can be judged together (:mod:`e2e.test_rights`).
+:func:`render` returns what the chart grants for the platform's configuration. :meth:`Account.install` creates it, with
+a kubeconfig for the ServiceAccount. If the platform has an audit log, :meth:`Account.check` compares used and granted
+permissions. If PGHERD_RECORD_RIGHTS names a folder, both are written there, so that :mod:`e2e.test_rights` can check
+several test processes together.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from api_client import Api, eventually
 from rights import Right, Used, granted, used
 
 POD_ACCOUNT = "postgres-pod"
-"""As the database pods' account is called where the configuration says nothing."""
+"""The default name of the database pods' account."""
 OPERATOR, PODS = "the operator", "the database pods"
 DONE_WITHOUT: Mapping[str, Mapping[Right, str]] = {
     OPERATOR: {
@@ -37,7 +37,7 @@ DONE_WITHOUT: Mapping[str, Mapping[Right, str]] = {
         "and stays with their Service then, as it does below the reference operator",
     },
 }
-"""What is asked for, refused on a real cluster, and no harm: and why."""
+"""Requests that a real cluster refuses without harm, with the reason."""
 RBAC_PATHS = {
     "ServiceAccount": "/api/v1/namespaces/{namespace}/serviceaccounts",
     "ClusterRole": "/apis/rbac.authorization.k8s.io/v1/clusterroles",
@@ -45,16 +45,16 @@ RBAC_PATHS = {
     "Role": "/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/roles",
     "RoleBinding": "/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/rolebindings",
 }
-"""Kind to its collection: what of the chart an operator outside of the cluster needs."""
+"""Kind → collection, for the chart's objects that an operator outside the cluster needs."""
 STARTING = (("list", "postgresqls", "acid.zalan.do"), ("create", "leases", "coordination.k8s.io"))
-"""Of each of the operator's roles, something that it does at once."""
+"""For each of the operator's roles, a request that it makes at startup."""
 
 
 @dataclass(frozen=True)
 class Granted:
     """Objects of :data:`RBAC_PATHS`, for an operator called ``name`` and the account ``pods``.
 
-    ``exact``: whoever needs another right is wrong. Without it, others are refused, and that is no harm.
+    With ``exact``, any other request is a bug. Without it, other requests are refused and must do no harm.
     """
 
     name: str
@@ -63,7 +63,7 @@ class Granted:
     exact: bool = True
 
     def rights(self, whose: str) -> set[Right]:
-        """Of OPERATOR or PODS. The right to bind the role of the pods is called the same everywhere."""
+        """Return the permissions of OPERATOR or PODS. The permission to bind the pods' role has a fixed name."""
         found = granted(
             rule
             for one in self.objects
@@ -74,7 +74,7 @@ class Granted:
 
 
 def helm() -> Path | None:
-    """The one that the tests of the chart use; None where there is none."""
+    """Return the Helm that the chart tests use, or None."""
     module = script("programs")
     try:
         found: Path = module.find("helm")
@@ -84,13 +84,13 @@ def helm() -> Path | None:
 
 
 def render(name: str, namespace: str, configuration: Mapping[str, Any], existing: str) -> Granted:
-    """What the chart grants for a configuration that ``existing``, an OperatorConfiguration, has.
+    """Return what the chart grants for the OperatorConfiguration ``existing``.
 
-    AssertionError where there is no Helm or the values are refused.
+    Raise AssertionError if Helm is missing or refuses the values.
     """
     program = helm()
     assert program, (
-        "the rights of the operator are the chart's, and there is no helm. Cure: python hack/programs.py helm"
+        "the rights of the operator are the chart's, and there is no helm. To fix: python hack/programs.py helm"
     )
     values = {"fullnameOverride": name, "existingConfiguration": existing, "configuration": configuration}
     command = [str(program), "template", name, str(ROOT / "charts/pgherd"), "-n", namespace, "--values", "-"]
@@ -103,9 +103,9 @@ def render(name: str, namespace: str, configuration: Mapping[str, Any], existing
 
 @dataclass
 class Account:
-    """The operator's, in the namespace of ``api``.
+    """The operator's account in the namespace of ``api``.
 
-    ``log`` is the platform's audit log, if it keeps one; ``enforced``: its server refuses what is not granted.
+    ``log`` is the platform's audit log, if any. ``enforced`` means that the server refuses what is not granted.
     """
 
     api: Api
@@ -114,7 +114,7 @@ class Account:
     enforced: bool
 
     def install(self, administrators: Path, kubeconfig: Path) -> None:
-        """Make it with its rights, and write ``kubeconfig``: like the administrator's, with a token of the account."""
+        """Create the account with its permissions, and write ``kubeconfig`` with its token."""
         for one in self.granted.objects:
             self.api.apply(_path(one), one)
         if self.enforced:
@@ -130,7 +130,7 @@ class Account:
         kubeconfig.write_text(yaml.safe_dump(read))
 
     def token(self, **spec: Any) -> str:
-        """Of the TokenRequest API, for a day if ``spec`` does not say otherwise."""
+        """Request a token. It lasts a day unless ``spec`` says otherwise."""
         body = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",
@@ -140,15 +140,15 @@ class Account:
         return str(self.api.call("POST", path, body)["status"]["token"])
 
     def users(self) -> Mapping[str, str]:
-        """The operator and its database pods, as an API server calls them."""
+        """Return the user names of the operator and its database pods."""
         head = f"system:serviceaccount:{self.api.namespace}"
         return {OPERATOR: f"{head}:{self.granted.name}", PODS: f"{head}:{self.granted.pods}"}
 
     def check(self) -> None:
-        """At the end of a platform. AssertionError with what was used and is not granted, or was refused."""
+        """Raise AssertionError if a request was refused or used a permission that is not granted. Call it last."""
         if self.log is None or not self.granted.exact:
             return
-        # Kubernetes begins a new file now and then, and keeps the former ones beside it.
+        # Kubernetes rotates the log and keeps the previous files next to it.
         logs = sorted(self.log.parent.glob(f"{self.log.stem}*{self.log.suffix}"))
         done = {whose: used(logs, user, POD_ACCOUNT) for whose, user in self.users().items()}
         assert done[OPERATOR].rights, f"{self.log} knows nothing of the operator"
@@ -172,13 +172,13 @@ class Account:
         (folder / f"{self.granted.name}.json").write_text(json.dumps(record))
 
     def remove(self) -> None:
-        """What is in no namespace."""
+        """Remove the cluster-scoped objects."""
         for one in self.granted.objects:
             if one["kind"].startswith("Cluster"):
                 self.api.call("DELETE", _path(one))
 
     def _may(self, verb: str, resource: str, group: str) -> bool:
-        """Rights count a moment after they are given."""
+        """Check a permission. New permissions take effect after a short delay."""
         attributes = {"namespace": self.api.namespace, "group": group, "resource": resource, "verb": verb}
         body = {"spec": {"user": self.users()[OPERATOR], "resourceAttributes": attributes}}
         answer = self.api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", body)
@@ -186,7 +186,7 @@ class Account:
 
 
 def recorded(folder: Path, whose: str) -> tuple[set[Right], Used]:
-    """What all platforms granted and what was used there, as :meth:`Account.check` wrote it down."""
+    """Return the granted and used permissions of all platforms, as recorded by :meth:`Account.check`."""
     rights: set[Right] = set()
     done = Used()
     for path in folder.glob("*.json"):

@@ -53,7 +53,7 @@ def _deployment(namespace: str, account: str) -> dict[str, Any]:
 
 @dataclass
 class OperatorDeployment:
-    """While the block runs, it is there, with the platform's account."""
+    """Runs the Deployment with the platform's account for the duration of the block."""
 
     platform: KubernetesPlatform
 
@@ -82,9 +82,9 @@ class OperatorDeployment:
 
 @dataclass
 class Killer:
-    """Deletes operator pods without grace, again and again, whatever they are just doing: mostly the one that leads.
+    """Repeatedly force-deletes operator pods, mostly the leader.
 
-    ``life`` is how many seconds somebody may lead at most.
+    ``life`` is the longest time that a pod may lead, in seconds.
     """
 
     operators: OperatorDeployment
@@ -104,7 +104,7 @@ class Killer:
         self._thread.join(60)
 
     def more(self, deaths: int) -> None:
-        """Wait until so many more have died."""
+        """Wait until this many more pods have been killed."""
         target = len(self.deaths) + deaths
         eventually(lambda: len(self.deaths) >= target, f"{deaths} more operator pods are killed")
 
@@ -113,7 +113,7 @@ class Killer:
             try:
                 pods, leader = self.operators.pods(), self.operators.leader()
                 if leader in pods:
-                    # Somebody works: in the middle of it, or a moment after its end.
+                    # A leader is working: kill it during its work or shortly after.
                     if self._stop.wait(self._random.uniform(0, self.life)):
                         return
                     victim = leader if self._random.random() < 0.7 else self._random.choice(sorted(pods))

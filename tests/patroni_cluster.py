@@ -29,7 +29,7 @@ _NAMESPACES = ["unshare", "-Uipf", "--map-user=1000", "--map-group=1000", "--mou
 
 
 def missing() -> str:
-    """Why no Patroni cluster can run here, with the cure; empty when it can."""
+    """Return why no Patroni cluster can run here and how to fix it, or "" if one can."""
     if subprocess.run([*_NAMESPACES, "true"], check=False, capture_output=True).returncode:
         return "user namespaces are not allowed here: run as root, or sysctl kernel.unprivileged_userns_clone=1"
     return ""
@@ -74,7 +74,7 @@ def _state(asked: PatroniMember, name: str) -> str:
 
 @contextmanager
 def _process(command: list[str], log: Path, ready: Callable[[], bool]) -> Iterator[None]:
-    """A server that runs until the end of the block; it is given up when it ends or is not ready in time."""
+    """Run a server until the end of the block. Fail if it exits or is not ready in time."""
     with log.open("ab") as out:
         process = subprocess.Popen(command, stdout=out, stderr=out, stdin=subprocess.DEVNULL)
     try:

@@ -1,16 +1,15 @@
-"""How long to wait between two looks at something that is to come."""
+"""Polling intervals."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 FIRST, LONGEST = 0.03, 0.3
-"""Seconds."""
+"""The first and the longest interval, in seconds."""
 
 
 def pauses() -> Iterator[float]:
-    """Short at first, for what is there at once. Then longer: each look takes CPU from the tests beside this one, and
-    what takes seconds is not found later by much."""
+    """Yield growing intervals: short for quick results, then longer to leave CPU to other tests."""
     pause = FIRST
     while True:
         yield pause

@@ -16,13 +16,13 @@ import pytest
 
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
-from postgresql_server import NOBODY, free_port, unprivileged
+from postgresql_server import UNPRIVILEGED_ID, free_port, unprivileged
 
 START_SECONDS = 60
 
 
 def program() -> Path:
-    """Skips the test where there is none."""
+    """Return the path of PgBouncer. Skip the test if it is missing."""
     cache = Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}"
     cache.mkdir(mode=0o755, exist_ok=True)
     try:
@@ -49,7 +49,7 @@ def running_pgbouncer(sections: Mapping[str, Mapping[str, str]], user_list: str)
         ini.write_text("\n".join(lines) + "\n")
         if os.getuid() == 0:
             for path in (folder, users, ini):
-                os.chown(path, NOBODY, NOBODY)
+                os.chown(path, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
         with log.open("ab") as output:
             process = subprocess.Popen(
                 [pgbouncer, ini],

@@ -1,9 +1,9 @@
-"""What the end-to-end tests run on: a Kubernetes with an operator that is a process of this machine.
+"""The platform of the end-to-end tests: a Kubernetes, and an operator that runs as a local process.
 
-Two implementations: :mod:`localkube_platform` (made for each test session) and :mod:`kubernetes_platform` (the cluster
-of KUBECONFIG, only where PGHERD_TEST_KUBERNETES says that tests may have it). Tests talk to the API server as any
-client would; what only a machine under control allows is asked of the platform by name, and a test says so by
-``needs(...)``, with words of :data:`NEEDS`: where a platform does not offer that, the test is skipped with the reason.
+:mod:`localkube_platform` creates one for each test session. :mod:`kubernetes_platform` uses the cluster in KUBECONFIG,
+but only if PGHERD_TEST_KUBERNETES is set. Tests use the API server like any client. A test that must control the
+machine declares this with ``needs(...)`` and keys of :data:`NEEDS`. It is skipped, with the reason, on a platform that
+lacks the capability.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ NEEDS = {
     "full-volumes": "volumes that have an end: localkube, started by root",
     "nodes": "two nodes with a scheduler and controllers of Kubernetes' own",
     "rights": "what a whole run recorded of rights (make test-kubernetes, with an API server that writes an audit log)",
-    "outages": "nodes that may be taken from everybody: drained, cut off, without power (make kubernetes)",
+    "outages": "shared nodes that may be drained, cut off or powered off (make kubernetes)",
 }
 CONFIGURATION = "operator"
 ON_KUBERNETES = bool(os.environ.get("PGHERD_TEST_KUBERNETES"))
@@ -59,7 +59,7 @@ ON_KUBERNETES = bool(os.environ.get("PGHERD_TEST_KUBERNETES"))
 
 @dataclass
 class Platform(ABC):
-    """A Kubernetes with its operators; ``api.namespace`` is theirs alone."""
+    """A Kubernetes with its operators, which have ``api.namespace`` to themselves."""
 
     offers: ClassVar[frozenset[str]] = frozenset()
 
@@ -73,12 +73,12 @@ class Platform(ABC):
 
     @property
     def logs(self) -> Sequence[Path]:
-        """Worth a look when a test fails."""
+        """Return the logs to show when a test fails."""
         return [self.operator.log]
 
     @property
     def own_address(self) -> str:
-        """Where pods reach a server that a test starts."""
+        """Return the address at which pods reach a server that a test starts."""
         server = urlsplit(self.api.server)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as towards:
             towards.connect((server.hostname, server.port))
@@ -104,7 +104,9 @@ class Platform(ABC):
         return bool(self.api.get("/readyz"))
 
     def lease_holder(self) -> str:
-        """Without a right to Leases the record stands in a ConfigMap (:mod:`pgherd.kube.lock`)."""
+        """Return the leader's identity. Without permission for Leases it is in a ConfigMap
+        (:mod:`pgherd.kube.lock`).
+        """
         lease = self.api.find(self.lease)
         if lease is None:
             record = self.api.get(f"{self.core}/configmaps/pgherd")["metadata"]["annotations"][LEADER]
@@ -117,7 +119,7 @@ class Platform(ABC):
         return f"_{self.operator.running.pid}_" in self.lease_holder()
 
     def wait_idle(self) -> None:
-        """As programs do that were written for the reference: ask the operator until no worker has anything to do."""
+        """Poll the operator until all workers are idle, as clients of the Zalando operator do."""
 
         def idle() -> bool:
             address = self.api.get(self.lease)["metadata"]["annotations"][ADDRESS]
@@ -127,7 +129,7 @@ class Platform(ABC):
         eventually(idle, "every worker is idle")
 
     def free_lease(self) -> None:
-        """What an impatient administrator does after the death of an operator, instead of waiting 15 s."""
+        """Release the Lease of a dead operator instead of waiting 15 s."""
         self.api.merge(self.lease, {"spec": {"holderIdentity": ""}})
         eventually(self.leads, "the operator leads")
 
@@ -146,7 +148,7 @@ class Platform(ABC):
 
     @staticmethod
     def today() -> str:
-        """In UTC, as the protection of a deletion wants it."""
+        """Return today's date in UTC, as delete protection requires it."""
         return datetime.now(UTC).strftime("%Y-%m-%d")
 
     def another_operator(self, name: str) -> Process:
@@ -157,11 +159,11 @@ class Platform(ABC):
 
     @abstractmethod
     def kill_control_plane(self) -> None:
-        """SIGKILL to the API server and its controllers, which stay away."""
+        """Kill the API server and its controllers with SIGKILL, and keep them down."""
 
     @abstractmethod
     def start_control_plane(self) -> None:
-        """Begin to have it again."""
+        """Start the control plane again."""
 
     # --- processes of pods --------------------------------------------------------------------------------------
 
@@ -186,7 +188,7 @@ class Platform(ABC):
     # --- common ground ------------------------------------------------------------------------------------------
 
     def prepare(self, configuration: Mapping[str, Any]) -> None:
-        """Definitions and the operator's configuration."""
+        """Create the CRDs and the operator's configuration."""
         for definition in crds():
             path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}"
             self.api.apply(path, stamped(released(definition)))
@@ -215,17 +217,17 @@ def merged(one: Mapping[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:
 
 
 WATCHED: list[Invariants] = []
-"""One for each platform that runs."""
+"""One entry for each running platform."""
 
 
 @contextlib.contextmanager
 def platform(
     configuration: Mapping[str, Any] | None = None, rights: Callable[..., Granted] = render, *, limited: bool = False
 ) -> Iterator[Platform]:
-    """A fresh one, ended with everything that it started. ``configuration`` is the operator's, beside the image.
+    """Yield a new platform, and stop all its processes afterwards.
 
-    ``rights`` makes what the operator may do: :func:`operator_account.render` or another with the same parameters.
-    ``limited``: volumes are no larger than their claims say; for tests that need "full-volumes".
+    ``configuration`` is the operator's, except for the image. ``rights`` builds the operator's permissions, like
+    :func:`operator_account.render`. ``limited`` enforces the sizes of claims, for tests that need "full-volumes".
     """
     if ON_KUBERNETES:
         import kubernetes_platform
@@ -244,13 +246,13 @@ def platform(
 
 
 def broken_invariants() -> set[str]:
-    """On all platforms that run, since the last call."""
+    """Return the violations on all running platforms since the last call."""
     return {broken for invariants in WATCHED for broken in invariants.take()}
 
 
 @functools.cache
 def offered() -> frozenset[str]:
-    """Words of :data:`NEEDS` that hold here."""
+    """Return the keys of :data:`NEEDS` that this platform offers."""
     if ON_KUBERNETES:
         from kubernetes_platform import offers
 

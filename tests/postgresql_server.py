@@ -19,7 +19,7 @@ from pgherd.postgres.connection import Address
 
 SUPERUSER_PASSWORD = Secret("a superuser's password, with 'quotes' and \\")
 START_SECONDS = 120
-NOBODY = 65534
+UNPRIVILEGED_ID = 65534
 
 
 def binaries(major: int) -> Path:
@@ -30,7 +30,7 @@ def binaries(major: int) -> Path:
 
 
 def free_port(host: str) -> int:
-    """A port that nobody listens on now."""
+    """Return an unused port."""
     with socket.socket() as listener:
         listener.bind((host, 0))
         return int(listener.getsockname()[1])
@@ -38,7 +38,7 @@ def free_port(host: str) -> int:
 
 def unprivileged() -> dict[str, object]:
     """Arguments for ``subprocess``: PostgreSQL refuses to run as root."""
-    return {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.getuid() == 0 else {}
+    return {"user": UNPRIVILEGED_ID, "group": UNPRIVILEGED_ID, "extra_groups": []} if os.getuid() == 0 else {}
 
 
 @dataclass(frozen=True)
@@ -70,13 +70,13 @@ def running_server(
     standby: bool = False,
     login: str = "scram-sha-256",
 ) -> Iterator[Server]:
-    """A fresh cluster of that major, with password logins only.
+    """Run a new server of that major version, with password logins only.
 
-    ``tls``: with a self-signed certificate; ``standby``: in recovery, of nobody; ``login``: the method of pg_hba
-    (``md5`` lets verifiers of both kinds in, as the pods of the image do).
+    ``tls`` adds a self-signed certificate. ``standby`` starts it in recovery, without a primary. ``login`` is the
+    pg_hba method. ``md5`` accepts both kinds of verifier, as the image does.
     """
     programs = binaries(major) / "bin"
-    # Not pytest's own folder: no other user may enter that one.
+    # pytest's own folder is not accessible to other users.
     folder = Path(tempfile.mkdtemp(prefix="pgherd-postgresql-"))
     try:
         folder.chmod(0o755)
@@ -87,7 +87,7 @@ def running_server(
         log.touch()
         if os.getuid() == 0:
             for path in (data, secret, log):
-                os.chown(path, NOBODY, NOBODY)
+                os.chown(path, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
         initdb = [str(programs / "initdb"), "-D", str(data), "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync"]
         subprocess.run(
             [*initdb, f"--auth={login}", f"--pwfile={secret}"],
@@ -114,12 +114,12 @@ def _certificate(data: Path) -> None:
     subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)
     key.chmod(0o600)
     if os.getuid() == 0:
-        os.chown(key, NOBODY, NOBODY)
+        os.chown(key, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
 
 
 @contextmanager
 def _postmaster(server: Server, programs: Path, data: Path, settings: dict[str, str]) -> Iterator[Server]:
-    wanted = {
+    desired = {
         "listen_addresses": server.host,
         "port": str(server.port),
         "unix_socket_directories": "",
@@ -128,7 +128,7 @@ def _postmaster(server: Server, programs: Path, data: Path, settings: dict[str, 
         "log_statement": "all",
         **settings,
     }
-    options = [word for name, value in wanted.items() for word in ("-c", f"{name}={value}")]
+    options = [word for name, value in desired.items() for word in ("-c", f"{name}={value}")]
     with server.log.open("ab") as log:
         process = subprocess.Popen(
             [str(programs / "postgres"), "-D", str(data), *options],

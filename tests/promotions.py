@@ -1,14 +1,14 @@
-"""What Patroni's record in Kubernetes tells about each promotion: was the new leader a good copy?
+"""Checks Patroni's records in Kubernetes: was each new leader a good copy?
 
-Invariant: a member leads only when it has every row that a client was promised, and the data of a cluster are never
-begun anew. Patroni's objects are written in this order, so one watch shows it: the member takes the leader key, and
-only then writes itself into the key ``sync`` and its promotion into ``history`` (spec instance 2.1).
+Invariant: a member leads only if it has every acknowledged row, and a cluster is never initialized twice. One watch can
+check this, because a member first takes the leader key and only then updates ``sync`` and ``history`` (spec instance
+2.1).
 
-* With synchronous replication the new leader stood in ``sync`` at the moment of its promotion.
-* The point at which its timeline begins is at most ``maximum_lag_on_failover`` behind what the former leader had told.
-* The system identifier changes only during a pause, which is how an upgrade changes it.
+* With synchronous replication, the new leader was in ``sync`` when it was promoted.
+* Its timeline starts at most ``maximum_lag_on_failover`` behind the previous leader's last reported position.
+* The system identifier changes only during a pause, as in an upgrade.
 
-A person may choose otherwise by a manual failover, which names the member in the key ``failover`` first.
+A manual failover overrides this. It first names the member in the key ``failover``.
 """
 
 from __future__ import annotations
@@ -18,33 +18,33 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
 MAXIMUM_LAG = 32 << 20
-"""Bytes; what our manifests have when they name nothing."""
+"""The default lag limit of our manifests, in bytes."""
 
 
 @dataclass
 class Cluster:
-    """What was seen of one cluster. Positions are bytes of WAL."""
+    """The observed state of one cluster. Positions are bytes of WAL."""
 
     leader: str = ""
-    """Stays when the key is given up."""
+    """The last leader. It is kept when the key is released."""
     position: int = 0
-    former_position: int = 0
+    previous_position: int = 0
     synchronous: frozenset[str] = frozenset()
     identifier: str = ""
     identifiers: frozenset[str] = frozenset()
-    """All that it had: a person may return to data that a member kept."""
+    """All system identifiers so far, because a user may return to data that a member kept."""
     chosen: str = ""
     promotions: int | None = None
 
 
 class Promotions:
-    """Takes objects in the order in which they were written, and says what was broken."""
+    """Reads objects in the order of their writes, and reports violations."""
 
     def __init__(self) -> None:
         self.clusters: dict[str, Cluster] = {}
 
     def see(self, name: str, annotations: Mapping[str, str], *, deleted: bool = False) -> list[str]:
-        """One of Patroni's objects, in ConfigMaps or Endpoints; others are passed over."""
+        """Process one of Patroni's ConfigMaps or Endpoints. Other objects are ignored."""
         scope, _, part = name.rpartition("-")
         if part not in RULES:
             scope, part = name, "leader"  # an Endpoints object with the name of the cluster
@@ -62,9 +62,9 @@ class Promotions:
         return self.clusters[scope].leader if scope in self.clusters else ""
 
     def forget_order(self) -> None:
-        """Changes were missed: what is known of positions and synchronous members may be old."""
+        """Forget positions and synchronous members, which may be stale after missed changes."""
         for cluster in self.clusters.values():
-            cluster.synchronous, cluster.position, cluster.former_position = frozenset(), 0, 0
+            cluster.synchronous, cluster.position, cluster.previous_position = frozenset(), 0, 0
 
 
 def _leader(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[str]:
@@ -73,7 +73,7 @@ def _leader(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[str]:
         is_chosen = leader == cluster.chosen
         if cluster.synchronous and leader.lower() not in cluster.synchronous and not is_chosen:
             yield f"{leader} leads after {cluster.leader}, and only {sorted(cluster.synchronous)} had every commit"
-        cluster.former_position = 0 if is_chosen else cluster.position
+        cluster.previous_position = 0 if is_chosen else cluster.position
         cluster.leader, cluster.chosen = leader, ""
     cluster.position = int(annotations.get("optime") or 0)
 
@@ -86,7 +86,7 @@ def _synchronous(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[s
 
 
 def _failover(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[str]:
-    """It is empty again by the time the member leads. A switchover names the leader, too, and chooses nobody freely."""
+    """Record a manual failover, whose key is empty again before the member leads. A switchover does not count."""
     if member := annotations.get("member"):
         cluster.chosen = "" if annotations.get("leader") else member
     yield from ()
@@ -103,7 +103,7 @@ def _configuration(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator
     history = json.loads(annotations.get("history") or "[]")
     if cluster.promotions is not None and len(history) > cluster.promotions:
         timeline, begin = history[-1][:2]
-        missing = cluster.former_position - begin
+        missing = cluster.previous_position - begin
         if missing > int(dynamic.get("maximum_lag_on_failover") or MAXIMUM_LAG):
             yield f"{cluster.leader} leads on timeline {timeline + 1} without the last {missing} bytes of WAL"
     cluster.promotions = len(history)

@@ -1,4 +1,4 @@
-"""The rights of the reference operator and of its pods, and nothing else (spec deployment 2.4, the plain manifest)."""
+"""Exactly the permissions of the Zalando operator and its pods (spec deployment 2.4, the plain manifest)."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ PODS = (
     ("", "services", "create"),
 )
 STREAMS = ("zalando.org", "fabriceventstreams", ALL)
-"""Commented out in the plain manifest: given to whoever has event streams."""
+"""Commented out in the plain manifest. Users of event streams add it."""
 
 
 def reference_role(name: str, namespace: str, configuration: Mapping[str, Any], existing: str) -> Granted:
-    """In the place of :func:`operator_account.render`."""
+    """A replacement for :func:`operator_account.render`."""
     pods = configuration.get("kubernetes", {}).get("pod_service_account_name", POD_ACCOUNT)
     subject = {"kind": "ServiceAccount", "name": name, "namespace": namespace}
     binding = {
@@ -59,7 +59,7 @@ def reference_role(name: str, namespace: str, configuration: Mapping[str, Any], 
 
 
 def refused(granted: Granted) -> Iterable[Right]:
-    """Whatever the operator might ask for, and may not."""
+    """Return the requests that the operator might make and that these permissions refuse."""
     mine = granted.rights(OPERATOR)
     parts = {"pods": ("", "/exec", "/log"), "postgresqls": ("", "/status"), "operatorconfigurations": ("", "/status")}
     for resource in RESOURCES:

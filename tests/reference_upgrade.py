@@ -1,8 +1,8 @@
-"""Plays ``/scripts/inplace_upgrade.py`` of the reference's image in a pod of ours (spec instance 1.19).
+"""Stands in for ``/scripts/inplace_upgrade.py`` of the Zalando image in one of our pods (spec instance 1.19).
 
-It keeps the contract: one argument, the number of members; the wished version from ``SPILO_CONFIGURATION``, else from
-``PGVERSION``; it returns at the end, 0 for success and 1 for a failure, whose reason is the last line that it prints;
-and it says nothing on the pod. The work is done by the program that it replaced, found beside it as ``engine.py``.
+It follows the same contract. Its one argument is the number of members. The target version comes from
+``SPILO_CONFIGURATION``, else from ``PGVERSION``. It exits with 0, or with 1 and the reason as its last line. It writes
+nothing to the pod object. The program that it replaced, ``engine.py`` in the same folder, does the work.
 """
 
 import json
@@ -22,5 +22,5 @@ environment = {name: value for name, value in os.environ.items() if name != "PGH
 command = [sys.executable, str(Path(__file__).with_name("engine.py")), sys.argv[1], "--no-way-back"]
 if subprocess.run(command, env={**environment, "PGVERSION": version}, check=False).returncode:
     sys.exit(1)
-# The data are exchanged while the pod's main program starts anew, which ends every other process here.
+# The data is swapped while the pod's main program restarts, which ends every other process here.
 sys.stdout.write("upgraded\n")

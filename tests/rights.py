@@ -1,7 +1,7 @@
-"""Rights of RBAC: what rules grant, and what an audit log says was used.
+"""RBAC permissions: those that rules grant, and those that an audit log shows as used.
 
-A right is compared as Kubernetes decides it (Kubernetes docs, "Using RBAC Authorization"): by group, resource with
-subresource, verb, and by name where a rule has names.
+They are compared as in Kubernetes ("Using RBAC Authorization"): by group, resource with subresource, verb, and by name
+if a rule has names.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ RBAC = "rbac.authorization.k8s.io"
 
 
 class Right(NamedTuple):
-    """``name`` is empty for any (of a rule) and for none (of a request)."""
+    """One permission. An empty ``name`` means any object in a rule, and no object in a request."""
 
     group: str
     resource: str
@@ -29,7 +29,7 @@ class Right(NamedTuple):
         return " ".join(filter(None, (self.verb, whole + (f"/{part}" if part else ""), self.name)))
 
     def covers(self, used: Right) -> bool:
-        """Whether a rule of this right allows that request."""
+        """True if a rule with this permission allows that request."""
         return self[:3] == used[:3] and self.name in ("", used.name)
 
 
@@ -47,18 +47,18 @@ def granted(rules: Iterable[Mapping[str, Any]]) -> set[Right]:
 
 @dataclass
 class Used:
-    """What was asked for; ``refusals`` apart: what was refused for want of a right, and in which words."""
+    """The requested permissions. ``refusals`` holds those that were refused, with their messages."""
 
     rights: set[Right] = field(default_factory=set)
     refusals: dict[Right, str] = field(default_factory=dict)
 
     def lacking(self, rights: Iterable[Right]) -> list[str]:
-        """What none of these rights allows; names of single objects left out."""
+        """Return the requests that none of these permissions allows, without object names."""
         known = list(rights)
         return sorted({str(one) for one in self.rights if not any(right.covers(one) for right in known)})
 
     def idle(self, rights: Iterable[Right]) -> list[str]:
-        """Those that no request needed."""
+        """Return the permissions that no request needed."""
         return sorted(str(right) for right in rights if not any(right.covers(one) for one in self.rights))
 
 
@@ -72,32 +72,32 @@ def used(logs: Sequence[Path], user: str, bound: str = "", since: int = 0) -> Us
         about, code = event["objectRef"], event.get("responseStatus", {}).get("code", 0)
         verb = event["verb"]
         what = about.get("apiGroup", ""), "/".join(filter(None, (about["resource"], about.get("subresource"))))
-        # An object that is to be made has no name yet that a rule could name.
+        # A create request has no name that a rule could match.
         asked = Right(*what, verb, "" if verb == "create" else about.get("name", ""))
         message = event.get("responseStatus", {}).get("message", "")
-        # Others are refused by admission: a namespace that ends, a volume that cannot grow.
+        # Other refusals come from admission, such as a terminating namespace or a volume that cannot grow.
         if code == 403 and (f'"{user}" cannot' in message or "attempting to grant" in message):
             found.refusals[asked] = message
             continue
         found.rights.add(asked)
         if verb == "patch" and code == 201:
-            # An apply that makes the object is asked for both rights.
+            # An apply that creates the object needs both permissions.
             found.rights.add(Right(*what, "create"))
         if what == (RBAC, "rolebindings") and verb == "create":
             found.rights.add(Right(RBAC, "clusterroles", "bind", bound))
-    # A server that has just started has not read its roles yet, and refuses what it allows before and afterwards.
+    # A server that has just started refuses requests until it has read its roles.
     found.refusals = {right: message for right, message in found.refusals.items() if right not in found.rights}
     return found
 
 
 def _events(logs: Sequence[Path], user: str, since: int) -> Iterator[dict[str, Any]]:
-    """Of requests that are about resources."""
+    """Yield the audit events of resource requests."""
     mark = json.dumps(user)
     for log in logs:
         with log.open() as lines:
             lines.seek(since)
             for line in lines:
-                # The last line may be in the writing.
+                # The last line may be incomplete.
                 if mark in line and line.endswith("\n"):
                     event = json.loads(line)
                     if event["user"]["username"] == user and "objectRef" in event:

@@ -1,8 +1,8 @@
-"""The token services of AWS, Azure and Google as a pod sees them, with tokens that live for seconds.
+"""The token services of AWS, Azure and Google as a pod sees them, with short-lived tokens.
 
-Kubernetes replaces the token file of a pod now and then. A service exchanges its content for credentials of a store,
-which expire soon. Here both happen by number, not by time: after ``ROTATE`` credentials the file has another token, and
-credentials expire when ``LIVE`` newer ones were given. Each service listens on 127.0.0.1.
+Kubernetes regularly replaces a pod's token file. A service exchanges the token for store credentials, which soon
+expire. Here both depend on counts instead of time. The token changes after ``ROTATE`` credentials, and credentials
+expire once ``LIVE`` newer ones were issued. Each service listens on 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from object_stores import HOST, make_certificates
 
 ROTATE = 5
 LIVE = 20
-"""More than the requests that one backup has under way."""
+"""More than the number of concurrent requests of one backup."""
 ROLE = "arn:aws:iam::123456789012:role/archive"
 TENANT = "a-tenant"
 
@@ -42,7 +42,7 @@ class Identity:
         self.token_file.write_text("token-0")
 
     def exchange(self, token: str | None) -> str:
-        """New credentials for the token of the pod; empty for an outdated one. None: the service knows the pod."""
+        """Return new credentials for the pod's token, or "" for an outdated one. None means that no token is needed."""
         with self.lock:
             # A client may have read the file just before it was replaced.
             if token is not None and token not in {f"token-{self.rotations}", f"token-{self.rotations - 1}"}:
@@ -69,7 +69,7 @@ class _Service(BaseHTTPRequestHandler):
     identity: ClassVar[Identity]
 
     def log_message(self, *_: object) -> None:
-        """Tests are quiet."""
+        """Suppress the request log."""
 
     def do_GET(self) -> None:
         if self.path == "/v1/credentials":
@@ -151,7 +151,7 @@ class Blobs(BaseHTTPRequestHandler):
     stored: ClassVar[dict[str, bytes]]
 
     def log_message(self, *_: object) -> None:
-        """Tests are quiet."""
+        """Suppress the request log."""
 
     def do_PUT(self) -> None:
         url = urllib.parse.urlsplit(self.path)

@@ -1,8 +1,8 @@
-"""Watching all members of a cluster through their own addresses, all the time: were there ever two primaries?
+"""Continuously samples all members of a cluster at their own addresses, to detect two primaries.
 
-Invariant of the proof: a member seen writable in two samples running was writable between them, because leaving and
-regaining that role takes a promotion, which a sample every few hundredths of a second does not miss; so another member
-seen writable between the two was a second primary. A member that does not answer is not writable, to anybody.
+A member that is writable in two consecutive samples was writable in between, because samples are much more frequent
+than a demotion and promotion. Another member that is writable between the two is therefore a second primary. A member
+that does not answer counts as not writable.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ class Sample:
 
 @dataclass
 class Sampler:
-    """Asks every member, each in a thread of its own (one that stands still answers nobody), while the block runs.
+    """Queries every member while the block runs, each in its own thread so that a frozen one blocks no other.
 
-    ``enter`` takes a thread into the network from which its member is asked; the API is not asked from there, so the
-    member has to keep its address.
+    ``enter`` moves a thread into another network. The API is not queried from there, so the member must keep its
+    address.
     """
 
     cluster: Cluster
@@ -59,7 +59,7 @@ class Sampler:
             thread.join(60)
 
     def two_primaries(self) -> list[Sample]:
-        """Samples that prove a second primary; empty is good. AssertionError when nothing was seen at all."""
+        """Return the samples that prove a second primary. Raise AssertionError if there are no samples at all."""
         assert any(sample.writable for sample in self.samples), "no sample ever saw a primary"
         steady: dict[str, Sample] = {}
         spans: list[tuple[Sample, Sample]] = []
@@ -117,7 +117,7 @@ class Sampler:
         return bool(row and row[0])
 
     def _find_again(self, pod: str) -> None:
-        """A pod made anew has another address."""
+        """Find the member's address again, because a recreated pod has a new one."""
         if self.enter:
             return
         with contextlib.suppress(ApiRefusal, urllib3.exceptions.HTTPError):

@@ -1,7 +1,7 @@
-"""A proxy in front of a real object store that behaves as stores do on a bad day, as a test says.
+"""A proxy that injects scripted faults in front of a real object store.
 
-The store may be SeaweedFS or Azurite (``object_stores``), which check each request's signature, or moto, which knows
-roles and temporary keys. Each request is passed on as it came, so that its signature stays valid::
+The store may be SeaweedFS or Azurite (``object_stores``), which check each request's signature, or moto, which supports
+roles and temporary keys. Requests are forwarded unchanged, so their signatures stay valid::
 
     with scripted_store(address) as store:
         store.meet(SLOW_DOWN, when=method("PUT"), times=3)
@@ -39,7 +39,7 @@ class Call:
 
     @property
     def access_key(self) -> str:
-        """Who signed it; empty for a request without a signature."""
+        """The key that signed the request, or "" if it is unsigned."""
         return self._signed(1)
 
     @property
@@ -53,24 +53,26 @@ class Call:
 
     @property
     def identity(self) -> object:
-        """Equal for a request and its repetition, also if that belongs to another upload."""
+        """A value that is equal for a request and its retry, even in another upload."""
         upload = self.query.keys() - {"partNumber"}
         return self.method, self.path, self.query.get("partNumber"), *sorted(upload), self.headers.get("range")
 
     @property
     def has_checksum(self) -> bool:
-        """Whether a bucket with Object Lock would take this upload."""
+        """True if a bucket with Object Lock would accept this upload."""
         return "content-md5" in self.headers or any(name.startswith("x-amz-checksum-") for name in self.headers)
 
 
 @dataclass(frozen=True)
 class Fault:
-    """What a request meets.
+    """A fault for one request.
 
-    ``status``: the answer's, in place of the store's own. ``code`` makes it an error document as S3 and Azure write it;
-    otherwise ``text`` is the body. ``carried_out``: the store does what is asked, and only its answer is lost.
-    ``delay``: seconds before the request is passed on. ``rate``: bytes per second, in both directions. ``cut``: the
-    connection ends after so many bytes of the answer's body; with -1 it is reset before any answer.
+    * ``status`` replaces the store's status. ``code`` adds an S3 or Azure error document. Otherwise ``text`` is the
+      body.
+    * ``carried_out``: the store executes the request, and only its response is lost.
+    * ``delay``: seconds before the request is forwarded.
+    * ``rate``: bytes per second, in both directions.
+    * ``cut``: the connection ends after this many bytes of the body. With -1 it is reset before any response.
     """
 
     status: int = 0
@@ -92,7 +94,7 @@ class Fault:
 
 SLOW_DOWN = Fault(503, "SlowDown", "Please reduce your request rate.")
 NO_BACKEND = Fault(404, text="404 page not found\n")
-"""What an ingress answers while no pod of the store is ready."""
+"""The response of an ingress while no pod of the store is ready."""
 NO_BUCKET = Fault(404, "NoSuchBucket", "The specified bucket does not exist")
 NO_KEY = Fault(404, "NoSuchKey", "The specified key does not exist.")
 CONFLICT = Fault(409, "ConditionalRequestConflict", "Please retry your request.")
@@ -120,7 +122,7 @@ def lacks_checksum(call: Call) -> bool:
 
 @dataclass
 class Rule:
-    """``met``: how many requests met the fault so far."""
+    """A fault and its condition. ``met`` counts the requests that it has affected."""
 
     fault: Fault
     when: Callable[[Call], bool]
@@ -129,7 +131,7 @@ class Rule:
 
 
 class ScriptedStore:
-    """``calls``: all requests, the oldest first. The first rule that fits a request decides about it."""
+    """The proxy. ``calls`` lists all requests, oldest first. The first matching rule applies."""
 
     def __init__(self, store: str) -> None:
         self.store = urllib.parse.urlsplit(store)
@@ -146,14 +148,14 @@ class ScriptedStore:
         return {name: value.replace(behind, self.address) for name, value in variables.items()}
 
     def meet(self, fault: Fault, when: Callable[[Call], bool] = lambda _: True, times: float = float("inf")) -> Rule:
-        """From now on, the next ``times`` requests that fit meet this fault."""
+        """Apply this fault to the next ``times`` matching requests."""
         rule = Rule(fault, when, times)
         with self._lock:
             self._rules.append(rule)
         return rule
 
     def fail_each_once(self, *faults: Fault) -> None:
-        """From now on, each request fails when it comes for the first time, by these faults in turn."""
+        """Fail the first attempt of each later request, cycling through these faults."""
         with self._lock:
             self._each_once = faults
             self._seen.clear()
@@ -166,7 +168,7 @@ class ScriptedStore:
 
     @contextmanager
     def meeting(self, fault: Fault, when: Callable[[Call], bool] = lambda _: True) -> Iterator[Rule]:
-        """All requests that fit meet this fault until the end of the block."""
+        """Apply this fault to all matching requests until the end of the block."""
         rule = self.meet(fault, when)
         try:
             yield rule
@@ -175,7 +177,7 @@ class ScriptedStore:
                 self._rules.remove(rule)
 
     def fault_of(self, call: Call) -> Fault:
-        """What this request meets; a fault without any effect for most."""
+        """Return the fault for this request. By default it has no effect."""
         with self._lock:
             self.calls.append(call)
             for rule in self._rules:
@@ -190,7 +192,7 @@ class ScriptedStore:
 
 @contextmanager
 def scripted_store(store: str) -> Iterator[ScriptedStore]:
-    """In front of the store at this address, such as ``http://127.0.0.1:8333``."""
+    """Run a proxy for the store at this address, such as ``http://127.0.0.1:8333``."""
     script = ScriptedStore(store)
 
     class Handler(_Handler):
@@ -201,7 +203,7 @@ def scripted_store(store: str) -> Iterator[ScriptedStore]:
         request_queue_size = 128
 
         def handle_error(self, request: object, client_address: object) -> None:
-            """Clients that go away are part of the tests."""
+            """Ignore clients that disconnect, which some tests do on purpose."""
 
     with Server((HOST, 0), Handler) as server:
         script.address = f"http://{HOST}:{server.server_port}"
@@ -220,7 +222,7 @@ class _Handler(BaseHTTPRequestHandler):
     scripted: ScriptedStore
 
     def log_message(self, *_: object) -> None:
-        """Tests are quiet."""
+        """Suppress the request log."""
 
     def _handle(self) -> None:
         url = urllib.parse.urlsplit(self.path)
@@ -291,7 +293,7 @@ class _Handler(BaseHTTPRequestHandler):
                     return
 
     def _reset(self) -> None:
-        """As a load balancer whose backend died: not the orderly end of a connection."""
+        """Reset the connection, like a load balancer whose backend died."""
         self.close_connection = True
         self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.connection.close()

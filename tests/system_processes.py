@@ -1,4 +1,4 @@
-"""Processes of this machine: started with a log, looked at, ended by their ids."""
+"""Starts local processes with a log, inspects them and stops them by pid."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Process:
         return self.running is None or self.running.poll() is not None
 
     def idle(self, seconds: float = 1.0) -> bool:
-        """Whether it neither worked nor waited for a processor during so many seconds (but for a heartbeat)."""
+        """True if the process neither ran nor waited for a CPU during these seconds, apart from a heartbeat."""
         with contextlib.suppress(OSError):  # it has ended
             before, begin = self._busy(), time.monotonic()
             time.sleep(seconds)
@@ -45,7 +45,7 @@ class Process:
         return False
 
     def _busy(self) -> float:
-        """Seconds of all its threads on a processor or in the queue for one."""
+        """Return the seconds that all its threads ran or waited for a CPU."""
         assert self.running is not None
         total = 0
         for thread in Path(f"/proc/{self.running.pid}/task").iterdir():
@@ -64,13 +64,16 @@ class Process:
 
 
 REFUSED, NO_ANSWER = 1, 3
-"""Exit codes of pgherd that another start may mend (``pgherd.cli.failures``)."""
+"""Exit codes of pgherd that a restart may fix (``pgherd.cli.failures``)."""
 
 
 @dataclass
 class Kept(Process):
-    """Started again when it ends because it has to: an operator whose Lease ran out while a busy machine gave it no
-    time, or while there was no API server, as in a Deployment. One that crashes stays dead, and is seen to be."""
+    """A process that is restarted after an expected exit, as in a Deployment.
+
+    An operator exits if its Lease expires on a busy machine or without an API server. After a crash it is not
+    restarted, so that the test notices.
+    """
 
     def start(self) -> None:
         super().start()
@@ -96,7 +99,7 @@ class Kept(Process):
 
 
 def command_lines(pids: Sequence[int]) -> dict[int, str]:
-    """Process id → command line of those that still live."""
+    """Return pid → command line of those that are still running."""
     found = {}
     for pid in pids:
         with contextlib.suppress(OSError):
@@ -106,7 +109,7 @@ def command_lines(pids: Sequence[int]) -> dict[int, str]:
 
 
 def kill_at_once(pids: Sequence[int]) -> None:
-    """SIGKILL, after all stand still: none sees another die."""
+    """Suspend all processes and then kill them, so that none sees another die."""
     signal_all(pids, signal.SIGSTOP)
     signal_all(pids, signal.SIGKILL)
 

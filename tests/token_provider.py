@@ -1,4 +1,4 @@
-"""A company's token service as ``PAM_OAUTH2`` wants one: an address that says, over TLS, whose token it was given."""
+"""A token service for ``PAM_OAUTH2``: an HTTPS endpoint that returns the owner of a token."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PEOPLE: Mapping[str, Mapping[str, str]] = {
     "mira's & of=today": EMPLOYEE,
     "a program's": {"uid": "mira", "realm": "/services"},
 }
-"""Token → what is said of it."""
+"""Token → the service's response."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Provider:
 
     @property
     def configuration(self) -> str:
-        """As ``pam_configuration`` has it."""
+        """Return the value for ``pam_configuration``."""
         return f"https://127.0.0.1:{self.port}/tokeninfo?access_token= uid realm=/employees"
 
 
@@ -50,7 +50,7 @@ class _Answers(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Tests read what the program says instead."""
+        """Suppress the request log."""
 
 
 @contextmanager

@@ -27,7 +27,7 @@ FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}} / kubelet_volume_stats
 # pgdata-acid-shop-0 → acid-shop
 FREE_OF_CLUSTER = f'label_replace({FREE}, "postgresql", "$1", "persistentvolumeclaim", "pgdata-(.+)-[0-9]+")'
 RUNBOOKS = "https://github.com/pgherd/pgherd/blob/main/docs/runbooks"
-"""As in the alerts; the chart puts its value `prometheusRule.runbooks` there."""
+"""The chart replaces this with `prometheusRule.runbooks`, as it does in the alerts."""
 AWAKE = f"pgherd_cluster_members_wanted{{{ALL}}} > 0"
 
 

@@ -53,7 +53,7 @@ def _now() -> list[Json]:
 
 
 def _version() -> Json:
-    """It is a label, so the name of the series is shown and not its value."""
+    """Show the version. It is a label, so the panel shows the name of the series instead of its value."""
     panel = stat("Version", f"max by (version) (pgherd_build_info{{{OWN}}})")
     panel["targets"][0]["legendFormat"] = "{{version}}"
     panel["options"] |= {"textMode": "name", "colorMode": "none"}

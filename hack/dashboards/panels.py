@@ -40,7 +40,7 @@ FREE_SPACE = steps((0.05, WARNING), (0.25, GOOD), below=BAD)
 
 
 def words(values: Mapping[str, tuple[str, str]]) -> list[Json]:
-    """Words and colours in place of numbers."""
+    """Map numbers to texts and colors."""
     options = {
         value: {"text": text, "color": color, "index": n} for n, (value, (text, color)) in enumerate(values.items())
     }
@@ -64,7 +64,7 @@ def stat(title: str, expr: str, width: int = 4, *, about: str = "", **field: Any
 
 
 def graph(title: str, lines: Sequence[tuple[str, str]], width: int = 12, *, about: str = "", **field: Any) -> Json:
-    """Lines over time: (expression, legend). ``stacked`` lines show a sum; ``colors`` gives those to legends."""
+    """Return a time series panel from (expression, legend) pairs. ``colors`` maps legends to colors."""
     custom: Json = {"lineWidth": 1, "fillOpacity": 10, "showPoints": "never", "spanNulls": False}
     if field.pop("stacked", False):
         custom |= {"stacking": {"mode": "normal", "group": "A"}, "fillOpacity": 40}
@@ -97,8 +97,11 @@ def states(
 
 
 def table(title: str, columns: Mapping[str, tuple[str, Json]], sort: str, *, about: str = "", width: int = 24) -> Json:
-    """A row for each set of labels. ``columns``: name → (expression, how values look); one with ``_`` is not shown.
-    ``sort``: a column whose smallest value comes first, or with a minus before it the largest."""
+    """Return a table with a row for each set of labels.
+
+    ``columns`` maps a name to (expression, format). A name that starts with ``_`` is hidden. ``sort`` names a column to
+    sort in ascending order, or with a leading minus in descending order.
+    """
     targets = _targets([(expr, "") for expr, _ in columns.values()], instant=True)
     for target in targets:
         target["format"] = "table"
@@ -164,7 +167,7 @@ def dashboard(name: str, title: str, lines: Sequence[tuple[int, Sequence[Json]]]
 
 
 def variable(name: str, label: str, query: str) -> Json:
-    """A choice at the top of the page, from the values of a label."""
+    """Return a drop-down list of the values of a label."""
     return {
         "name": name,
         "label": label,

@@ -1,7 +1,7 @@
-"""``kubectl pgherd`` for krew: a program with its own Python for this platform, and the manifest that names it.
+"""Builds ``kubectl pgherd`` for krew: a self-contained program for this platform, and its manifest.
 
-``python hack/krew [--release URL] [--into FOLDER]`` writes both into that folder, ``build/krew`` if none is named. A
-release runs it once on each platform; where the manifest is there already, the platform is added to it.
+``python hack/krew [--release URL] [--into FOLDER]`` writes both to that folder, by default ``build/krew``. A release
+runs it once on each platform. If the manifest already exists, the platform is added to it.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ PYINSTALLER = "pyinstaller==6.22.3"
 PROGRAM = "kubectl-pgherd"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 DESCRIPTION = """\
-Says what a change will cost before it is made, and why something was done: status, plan, apply, switchover, restore,
+Shows what a change will do before it runs, and why it ran afterwards: status, plan, apply, switchover, restore,
 logs, psql, and a web console with your own rights. Clusters are those of pgherd or of the Zalando operator.
 """
 
@@ -80,15 +80,15 @@ def _program(build: Path) -> Path:
 
 
 def _pack(folder: Path, archive: Path) -> None:
-    """With the files that links lead to in place of the links: krew refuses an archive that has links."""
+    """Pack the program with links replaced by their targets, because krew refuses archives with links."""
     with tarfile.open(archive, "w:gz", dereference=True) as pack:
         pack.add(folder, folder.name)
         pack.add(ROOT / "LICENSE", "LICENSE")
 
 
-def _manifest(former: Path, version: str, entry: dict[str, Any]) -> dict[str, Any]:
-    """With the platforms that were built before for this version."""
-    spec = yaml.safe_load(former.read_text())["spec"] if former.is_file() else {}
+def _manifest(previous: Path, version: str, entry: dict[str, Any]) -> dict[str, Any]:
+    """Return the manifest, including platforms already built for this version."""
+    spec = yaml.safe_load(previous.read_text())["spec"] if previous.is_file() else {}
     known = spec.get("platforms", []) if spec.get("version") == f"v{version}" else []
     return {
         "apiVersion": "krew.googlecontainertools.github.com/v1alpha2",
@@ -97,7 +97,7 @@ def _manifest(former: Path, version: str, entry: dict[str, Any]) -> dict[str, An
         "spec": {
             "version": f"v{version}",
             "homepage": "https://github.com/pgherd/pgherd",
-            "shortDescription": "PostgreSQL clusters that say what will happen",
+            "shortDescription": "Manage PostgreSQL clusters and preview changes",
             "description": DESCRIPTION,
             "platforms": [*(one for one in known if one["selector"] != entry["selector"]), entry],
         },

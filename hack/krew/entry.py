@@ -1,4 +1,4 @@
-"""What the self-contained program begins with. It also starts modules of itself, as ``python -m`` does: the console."""
+"""Entry point of the self-contained program. Like ``python -m``, it can also start modules such as the console."""
 
 import runpy
 import sys

@@ -1,4 +1,4 @@
-"""JSON over HTTPS as the administrator, by the standard library: the little that these scripts ask."""
+"""A minimal Kubernetes client for these scripts. It uses the standard library and the administrator's token."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from layout import ADMIN, CONTROL_PLANE, KEYS
 
 PORT = 6443
 UNREACHABLE = (OSError, http.client.HTTPException)
-"""What :func:`call` raises when there is no answer, or a refusal."""
+"""Errors that :func:`call` raises if the server refuses or does not answer."""
 MERGE = "application/merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 
@@ -22,7 +22,7 @@ class Refused(OSError):
 
 
 def call(method: str, path: str, body: Any = None, kind: str = "application/json") -> Any:
-    """The answer, parsed where it is JSON; one of UNREACHABLE else. Only inside the cluster's network."""
+    """Return the response, parsed if it is JSON, or raise one of UNREACHABLE. Works only in the cluster's network."""
     token = json.loads(ADMIN.read_text())["users"][0]["user"]["token"]
     headers = {"Authorization": f"Bearer {token}", "Content-Type": kind}
     trusted = ssl.create_default_context(cafile=str(KEYS / "apiserver.crt"))

@@ -1,4 +1,4 @@
-"""Up, down, wiped, shown, hurt: each from whatever state a killed run left."""
+"""Starts, stops, wipes, shows and disrupts the cluster. Each command copes with the state that a killed run left."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from pathlib import Path
 
 import binaries
 import credentials
-import ground
 import groups
 import images
 import machines
+import prerequisites
 from client import UNREACHABLE, call
 from layout import ADMIN, CONTROL_PLANE, HOME, KEYS, MACHINES, NODES, PROGRAMS, Unable
-from patience import wait
+from waiting import wait
 
 
 def say(text: str) -> None:
@@ -25,13 +25,13 @@ def say(text: str) -> None:
 
 
 def up() -> None:
-    """A cluster with both nodes Ready. One that runs is only given back what was taken away."""
+    """Start the cluster and wait until both nodes are Ready. If it is running, only undo injected faults."""
     begin = time.monotonic()
-    ground.check()
+    prerequisites.check()
     choose_programs()
     alive = [machine.name for machine in machines.running()]
     if 0 < len(alive) < len(MACHINES):
-        say(f"found the rest of an earlier run ({', '.join(alive)}): starting over with its data")
+        say(f"found leftovers of an earlier run ({', '.join(alive)}): starting over with its data")
     since = ""
     if len(alive) < len(MACHINES):
         since = time.strftime("%FT%TZ", time.gmtime())
@@ -45,16 +45,16 @@ def up() -> None:
     settle(since)
     say(f"{len(NODES)} nodes Ready after {time.monotonic() - begin:.0f} s")
     print(
-        f"  its network is its own; enter it:   {Path(sys.executable).name} hack/kubernetes enter kubectl get nodes\n"
+        f"  enter its private network:          {Path(sys.executable).name} hack/kubernetes enter kubectl get nodes\n"
         f"  the administrator's credentials:    {ADMIN} (`enter` sets KUBECONFIG)\n"
         f"  stop it:                            make kubernetes-down"
     )
 
 
 def choose_programs() -> None:
-    """A cluster stays with the binaries it began with: etcd does not read what a newer one wrote.
+    """Keep the binaries that the cluster started with, because etcd cannot read data from a newer version.
 
-    KUBERNETES_BIN is obeyed all the same.
+    KUBERNETES_BIN overrides this.
     """
     if "KUBERNETES_BIN" in os.environ or not PROGRAMS.is_symlink() or binaries.absent(PROGRAMS):
         found = binaries.find()
@@ -64,7 +64,7 @@ def choose_programs() -> None:
 
 
 def give_back() -> None:
-    """Whatever was taken away from machines that run."""
+    """Undo injected faults on running machines."""
     for node in NODES:
         machines.plug(node, "up")
     for machine in MACHINES.values():
@@ -74,9 +74,9 @@ def give_back() -> None:
 
 
 def settle(since: str) -> None:
-    """Wait for the API server, the nodes and what every namespace begins with. Called inside its network.
+    """Wait for the API server, the nodes and each namespace's default objects. Runs in the cluster's network.
 
-    What a node said of itself in an earlier life does not count.
+    A node's status from before its last start is ignored.
     """
     machines.join_network(CONTROL_PLANE)
     wait(lambda: call("GET", "/readyz") == "ok", "the API server to be ready")
@@ -86,7 +86,7 @@ def settle(since: str) -> None:
 
 
 def ready_nodes(since: str = "") -> set[str]:
-    """Names of nodes that said since then that they are Ready. A kubelet says it when it starts."""
+    """Return the nodes that reported Ready after that time. A kubelet reports this when it starts."""
     return {
         node["metadata"]["name"]
         for node in call("GET", "/api/v1/nodes")["items"]
@@ -96,7 +96,7 @@ def ready_nodes(since: str = "") -> set[str]:
 
 
 def stop() -> int:
-    """End all machines, then their control groups; how many ran. Works on any leftover."""
+    """Stop all machines, remove their control groups, and return how many were running."""
     ended = sum(machines.end(machine) for machine in MACHINES.values())
     groups.remove()
     return ended
@@ -118,7 +118,7 @@ def wipe() -> None:
 
 
 def status() -> None:
-    """Machines, what was taken away from them, and what the API says of the nodes."""
+    """Print the machines, their injected faults and the status of the nodes."""
     print(f"folder  {HOME}")
     for machine in MACHINES.values():
         pid = machines.find(machine)
@@ -132,29 +132,29 @@ def status() -> None:
             print(f"the API server does not answer: {error}")
 
 
-def node(name: str, wanted: str) -> None:
-    """``off``: its power is cut. ``cut``: its network is, everything on it goes on. ``on``: both are given back."""
+def node(name: str, state: str) -> None:
+    """Cut a node's power (``off``) or only its network (``cut``), or restore both (``on``)."""
     machine = MACHINES[name]
-    if wanted == "off":
+    if state == "off":
         machines.end(machine)
     elif machines.arranged(machine):
-        machines.plug(machine, "down" if wanted == "cut" else "up")
-    elif wanted == "on":
+        machines.plug(machine, "down" if state == "cut" else "up")
+    elif state == "on":
         machines.end(machine)
         machines.start(machine)
     else:
         raise Unable(f"{name} is off: there is nothing to cut")
-    say(f"{name} is {wanted}")
+    say(f"{name} is {state}")
 
 
-def component(machine: str, name: str, wanted: str) -> None:
-    """``off``: killed and not started again. ``freeze``: stands still. ``on``: goes on, or is started."""
-    machines.control(MACHINES[machine], name, wanted)
-    say(f"{name} on {machine}: {wanted}")
+def component(machine: str, name: str, state: str) -> None:
+    """Kill a component and keep it down (``off``), suspend it (``freeze``), or resume or start it (``on``)."""
+    machines.control(MACHINES[machine], name, state)
+    say(f"{name} on {machine}: {state}")
 
 
 def enter(machine: str, whole: bool, words: list[str]) -> int:
-    """Run a command in a machine's network (``whole``: wholly inside it); its exit code."""
+    """Run a command in a machine's network, or with ``whole`` in all its namespaces. Return the exit code."""
     environment = {**os.environ, "KUBECONFIG": str(ADMIN), "PGHERD_KUBERNETES_HOME": str(HOME)}
     command = machines.inside(MACHINES[machine], *(words or ["sh"]), whole=whole)
     return subprocess.run(command, env=environment, check=False).returncode

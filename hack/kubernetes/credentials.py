@@ -1,8 +1,8 @@
-"""Certificates, tokens and kubeconfigs: made once per folder, kept while it lives.
+"""Certificates, tokens and kubeconfigs, created once per cluster folder.
 
-Every component of Kubernetes has the identity that Kubernetes gives it, and hence no more rights than in any other
-cluster. The certificates are self-signed leaves, each its own authority: one for the API server, one by which the
-kubelets know it, one whose key signs tokens of ServiceAccounts.
+Each Kubernetes component has its standard identity, so it has the same permissions as in any other cluster. The
+certificates are self-signed: one for the API server, one that identifies it to the kubelets, and one whose key signs
+ServiceAccount tokens.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ NAMES = f"DNS:kubernetes.default.svc,DNS:{SERVICE},IP:{CONTROL_PLANE.address},IP
 
 
 def make() -> None:
-    """All that is missing. The list of tokens is last, and whole or not there."""
+    """Create all missing credentials. The token list is written last and atomically."""
     KEYS.mkdir(parents=True, exist_ok=True, mode=0o700)
     certificate("apiserver", "/CN=kube-apiserver", NAMES)
     certificate("kubelet-client", "/O=system:masters/CN=kube-apiserver-kubelet-client", "DNS:kubelet-client")
@@ -47,7 +47,7 @@ def make() -> None:
 
 
 def certificate(name: str, subject: str, alternatives: str) -> None:
-    """``name``.crt and ``name``.key, unless they are there; openssl writes the key first."""
+    """Create ``name``.crt and ``name``.key unless they exist. openssl writes the key first."""
     if (KEYS / f"{name}.crt").exists():
         return
     curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "3650"]
@@ -57,7 +57,7 @@ def certificate(name: str, subject: str, alternatives: str) -> None:
 
 
 def kubeconfig(token: str) -> dict[str, Any]:
-    """Complete in itself, so that it can be copied."""
+    """Return a self-contained kubeconfig that can be copied."""
     authority = base64.b64encode((KEYS / "apiserver.crt").read_bytes()).decode()
     server = f"https://{CONTROL_PLANE.address}:{PORT}"
     return {

@@ -1,6 +1,6 @@
 """Control groups of the nodes: ``/pgherd-XXXXXXXX-node-1`` …, in one tree (version 2) or in each (version 1).
 
-The kubelet wants its root to be there, in every tree, with processors and controllers; it makes the rest below.
+The kubelet requires its root group in every tree, with CPUs and controllers. It creates the groups below.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from layout import CGROUPS, NODES, Unable
 
 ROOT = Path("/sys/fs/cgroup")
 NEEDED = ("cpu", "memory", "pids")
-WANTED = (*NEEDED, "cpuset", "io", "hugetlb")
+DESIRED = (*NEEDED, "cpuset", "io", "hugetlb")
 PATIENCE = 30.0
 """Seconds for which a group may stay busy after its last process."""
 
 
 def unified() -> bool:
-    """Whether control groups are version 2."""
+    """True if control groups are version 2."""
     return (ROOT / "cgroup.controllers").exists()
 
 
@@ -29,7 +29,7 @@ def trees() -> list[Path]:
 
 
 def obstacle() -> str:
-    """Why this machine has no control groups for us; empty if it has."""
+    """Return why control groups cannot be used on this machine, or "" if they can."""
     if unified():
         there = (ROOT / "cgroup.controllers").read_text().split()
     else:
@@ -40,18 +40,20 @@ def obstacle() -> str:
         return f"Control groups are read-only here ({ROOT}): this is a container without that right."
     if unified() and inner(ROOT):
         moved = f"mkdir {ROOT}/init; for p in $(cat {ROOT}/cgroup.procs); do echo $p > {ROOT}/init/cgroup.procs; done"
-        return f"{ROOT} holds processes, so it may hand no controllers down: this is a container. Cure: {moved}"
+        return f"{ROOT} holds processes, so it cannot delegate controllers: this is a container. To fix: {moved}"
     return ""
 
 
 def inner(group: Path) -> bool:
-    """Whether it holds processes and is not the machine's root (which has no type): version 2 knows controllers in the
-    groups below, or processes, but not both (cgroups(7), "no internal processes")."""
+    """True if the group holds processes and is not the host's root group, which has no type.
+
+    Version 2 allows either processes or controllers for child groups (cgroups(7), "no internal processes").
+    """
     return (group / "cgroup.type").exists() and bool((group / "cgroup.procs").read_text())
 
 
 def make() -> None:
-    """Idempotent."""
+    """Create the groups unless they exist."""
     for tree in trees():
         for node in NODES:
             (tree / node.cgroup).mkdir(exist_ok=True)
@@ -59,10 +61,10 @@ def make() -> None:
 
 
 def prepare(parent: Path, group: Path) -> None:
-    """A new group has no processors (version 1) or no controllers (version 2) until its parent's are handed down."""
+    """Pass the parent's CPUs (version 1) or controllers (version 2) on, because a new group has none."""
     if unified():
         there = (parent / "cgroup.controllers").read_text().split()
-        (parent / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in WANTED if name in there))
+        (parent / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in DESIRED if name in there))
         return
     for name in ("cpuset.cpus", "cpuset.mems"):
         if (group / name).exists() and not (group / name).read_text().strip():
@@ -70,7 +72,7 @@ def prepare(parent: Path, group: Path) -> None:
 
 
 def remove() -> None:
-    """All of them, from the leaves up; they are empty once the machines have ended."""
+    """Remove all groups, leaves first. They are empty once the machines have stopped."""
     for tree in trees():
         for group in sorted(tree.glob(f"{CGROUPS}*/**/"), reverse=True):
             remove_one(group)

@@ -12,14 +12,14 @@ from pathlib import Path
 
 from layout import HOME, NODES, Machine, Unable
 from machines import inside
-from patience import wait
+from waiting import wait
 
 PAUSE = "localhost/pause:local"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def load(node: Machine, archive: Path) -> None:
-    """Unable if containerd refuses."""
+    """Import images. Raise Unable if containerd refuses."""
     command = inside(node, "ctr", "--namespace=k8s.io", "images", "import", str(archive.resolve()), whole=True)
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
@@ -39,7 +39,7 @@ def load_pause() -> None:
 
 
 def pause_archive(folder: Path) -> Path:
-    """Of one static program that only reaps."""
+    """Build an image with one static program that only reaps children."""
     folder.mkdir(exist_ok=True)
     layer, archive = folder / "layer.tar", folder / "pause.tar"
     with tarfile.open(layer, "w") as packed:

@@ -1,10 +1,9 @@
-"""Where things are: the machines of the cluster, their addresses, their folders.
+"""The machines of the cluster, their addresses and their folders.
 
-``control-plane`` runs etcd, the API server, its controllers, DNS and the provisioner of the storage class; ``node-1``
-and ``node-2`` run containerd, the kubelet and kube-proxy. With which arguments and configuration is in ``etc``.
+``control-plane`` runs etcd, the API server, its controllers, DNS and the volume provisioner. ``node-1`` and ``node-2``
+run containerd, the kubelet and kube-proxy. Their arguments and configuration are in ``etc``.
 
-One process serves one cluster, that of PGHERD_KUBERNETES_HOME. Two folders are two clusters that know nothing of each
-other.
+One process serves the cluster in PGHERD_KUBERNETES_HOME. Clusters in different folders are independent.
 """
 
 from __future__ import annotations
@@ -20,14 +19,14 @@ HOME = Path(os.environ.get("PGHERD_KUBERNETES_HOME") or _STATE / "pgherd/kuberne
 """The cluster's folder."""
 KEYS = HOME / "credentials"
 ADMIN = KEYS / "admin.kubeconfig"
-"""Good only inside the cluster's network."""
+"""The administrator's kubeconfig. It works only inside the cluster's network."""
 PROGRAMS = HOME / "binaries"
 CGROUPS = "pgherd-" + hashlib.sha256(str(HOME).encode()).hexdigest()[:8]
-"""How the names of the cluster's control groups begin: unlike those of any other folder."""
+"""Prefix of the cluster's control groups. It is unique to the folder."""
 
 
 class Unable(Exception):
-    """It cannot be done here; the message says why and what to do instead."""
+    """The command cannot run here. The message says why and what to do instead."""
 
 
 @dataclass(frozen=True)

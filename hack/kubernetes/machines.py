@@ -1,8 +1,8 @@
-"""A machine: namespaces made by ``unshare``, with runit inside, and a cable.
+"""A machine: namespaces created by ``unshare``, with runit inside and a network link.
 
-Invariant: whatever a machine started is in its process namespace, so that the end of its first process is the end of
-all of it: processes, mounts, network devices, rules. There is nothing to clean up after a kill but control groups.
-A process that someone put into the network only (``enter``) is found by that network.
+Invariant: everything that a machine starts is in its PID namespace. Ending its first process therefore removes its
+processes, mounts, network devices and rules. Only control groups need cleaning up after a kill. A process that joined
+only the network (``enter``) is found through that network.
 """
 
 from __future__ import annotations
@@ -18,20 +18,19 @@ from pathlib import Path
 from string import Template
 
 from layout import CONTROL_PLANE, HERE, HOME, KEYS, MACHINES, NODES, PROGRAMS, Machine, Unable
-from patience import PATIENCE, wait
+from waiting import PATIENCE, wait
 
 ETC = HERE / "etc"
 SPACES = ("--net", "--mount", "--pid", "--ipc", "--uts")
 CLONE_NEWNET = 0x40000000
 CONTROLS = {"on": ("uc", "run"), "off": ("cdk", "down"), "freeze": ("p", "run, paused")}
-"""What is wanted of a component: letters that its supervisor takes (runsv(8): up, continue, down, kill, pause), and the
-state that it names then."""
+"""Desired state of a component → its runsv(8) control letters, and the state that runsv then reports."""
 FAULTS = {"run, paused": "frozen", "down": "off"}
-"""States that somebody wanted, in our words."""
+"""The runsv states that result from injected faults, with their display names."""
 
 
 def configure(machine: Machine) -> None:
-    """Write what ``etc`` has for it, with the names and places of this cluster."""
+    """Write the machine's files from ``etc``, with the names and paths of this cluster."""
     values = {"folder": machine.folder, "keys": KEYS, "programs": PROGRAMS, "python": sys.executable, "here": HERE}
     values |= {key: getattr(machine, key) for key in ("name", "address", "pods", "cgroup")}
     shutil.rmtree(machine.folder / "services", ignore_errors=True)
@@ -46,7 +45,7 @@ def configure(machine: Machine) -> None:
 
 
 def start(machine: Machine) -> None:
-    """Unable if it does not come."""
+    """Start the machine. Raise Unable if it does not come up."""
     configure(machine)
     environment = {"PATH": os.environ["PATH"], "PGHERD_KUBERNETES_HOME": str(HOME)}
     unshare = ["unshare", *SPACES, "--propagation=private", "--mount-proc", "--fork", "--kill-child"]
@@ -74,7 +73,7 @@ def start(machine: Machine) -> None:
 
 
 def find(machine: Machine) -> int | None:
-    """The process id of its first process, by the parent of that, which bears the machine's name."""
+    """Return the pid of the machine's first process. Its parent carries the machine's name."""
     parent = output("pgrep", "--full", f"^unshare .* {re.escape(str(HOME))} {machine.name}$")
     child = output("pgrep", "--parent", parent) if parent else ""
     return int(child) if child else None
@@ -85,7 +84,7 @@ def output(*command: str) -> str:
 
 
 def arranged(machine: Machine) -> bool:
-    """Whether it runs, and has come to its components: it may have begun and wait for a cable in vain."""
+    """True if the machine has started its components. A running machine may still be waiting for its link."""
     pid = find(machine)
     return bool(pid) and Path(f"/proc/{pid}/comm").read_text() == "runsvdir\n"
 
@@ -95,19 +94,19 @@ def running() -> list[Machine]:
 
 
 def pid_of(machine: Machine) -> int:
-    """Unable if it is off."""
+    """Return the machine's pid. Raise Unable if it is off."""
     if pid := find(machine):
         return pid
     raise Unable(f"{machine.name} does not run. Start the cluster: make kubernetes")
 
 
 def end(machine: Machine) -> bool:
-    """Kill all that is in its network, and wait until its whole process namespace is gone. Whether it ran."""
+    """Kill all processes in the machine's network and wait for its PID namespace to end. True if it was running."""
     pid = find(machine)
     if not pid:
         return False
     if os.readlink(f"/proc/{pid}/ns/net") == os.readlink("/proc/self/ns/net"):
-        raise Unable(f"{machine.name} is not ended from inside its own network: that would end you, too")
+        raise Unable(f"{machine.name} cannot be stopped from inside its own network")
     first = os.pidfd_open(pid)
     subprocess.run(["pkill", "--signal", "KILL", "--ns", str(pid), "--nslist", "net"], check=False)
     ended, _, _ = select.select([first], [], [], PATIENCE)
@@ -118,25 +117,25 @@ def end(machine: Machine) -> bool:
 
 
 def inside(machine: Machine, *command: str, whole: bool = False) -> list[str]:
-    """The command, run in the network of a machine or (``whole``) wholly inside it."""
+    """Wrap a command to run in a machine's network, or with ``whole`` in all its namespaces."""
     return ["nsenter", f"--target={pid_of(machine)}", *(SPACES if whole else ["--net"]), "--", *command]
 
 
 def join_network(machine: Machine) -> None:
-    """Put this very process into the network of a machine."""
+    """Move this process into the network of a machine."""
     with open(f"/proc/{pid_of(machine)}/ns/net") as network:
         if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), CLONE_NEWNET):
             raise Unable(f"cannot enter the network of {machine.name}: {os.strerror(ctypes.get_errno())}")
 
 
 def ip(machine: Machine, *commands: str) -> None:
-    """`ip` commands in its network. CalledProcessError if one fails."""
+    """Run `ip` commands in the machine's network. Raise CalledProcessError if one fails."""
     subprocess.run(inside(machine, "ip", "-batch", "-"), input="\n".join(commands), text=True, check=True)
 
 
 def connect(node: Machine) -> None:
-    """Lay a cable from the control plane's bridge, and tell the node on which others the pods are."""
-    # The cable of a node that lost its power may outlive it: as long as the kernel says goodbye for its sockets.
+    """Link a node to the control plane's bridge, and add routes to the pods of the other nodes."""
+    # The link of a powered-off node can remain while the kernel closes its sockets.
     subprocess.run(inside(CONTROL_PLANE, "ip", "link", "delete", node.name), capture_output=True, check=False)
     ip(CONTROL_PLANE, f"link add {node.name} type veth peer name eth0 netns {pid_of(node)}")
     ip(CONTROL_PLANE, f"link set {node.name} master nodes up")
@@ -144,34 +143,34 @@ def connect(node: Machine) -> None:
     ip(node, "link set eth0 up", f"addr add {node.address}/24 dev eth0", *routes)
 
 
-def plug(node: Machine, wanted: str) -> None:
-    """The cable, ``up`` or ``down`` at the bridge: the node keeps its addresses and routes, and all that runs on it."""
-    ip(CONTROL_PLANE, f"link set {node.name} {wanted}")
+def plug(node: Machine, desired: str) -> None:
+    """Set the link ``up`` or ``down`` at the bridge. The node keeps its addresses, routes and processes."""
+    ip(CONTROL_PLANE, f"link set {node.name} {desired}")
 
 
-def control(machine: Machine, component: str, wanted: str) -> None:
-    """Once of :data:`CONTROLS`. What a component started itself (containers' shims) goes on."""
+def control(machine: Machine, component: str, desired: str) -> None:
+    """Apply one of :data:`CONTROLS`. The component's children, such as container shims, keep running."""
     folder = machine.folder / "services" / component
     if not find(machine) or not folder.exists():
         raise Unable(f"no component {component} runs on {machine.name}; its logs are in {machine.folder}/log")
-    if wanted == "freeze" and state(folder) == "down":
+    if desired == "freeze" and state(folder) == "down":
         raise Unable(f"{component} on {machine.name} is off: there is nothing to freeze")
-    letters, reached = CONTROLS[wanted]
+    letters, reached = CONTROLS[desired]
     orders = folder / "supervise/control"
-    # A machine that has just been started has not come to all of its components.
+    # A machine that has just started may not have started all its components.
     wait(orders.exists, f"the supervisor of {component} on {machine.name}")
     orders.write_text(letters)
-    wait(lambda: state(folder) == reached, f"{component} on {machine.name} to be {wanted}")
+    wait(lambda: state(folder) == reached, f"{component} on {machine.name} to be {desired}")
 
 
 def state(component: Path) -> str:
-    """In the words of its supervisor; empty before that has begun."""
+    """Return the state that runsv reports, or "" before runsv has started."""
     said = component / "supervise/stat"
     return said.read_text().strip() if said.exists() else ""
 
 
 def faults(machine: Machine) -> list[str]:
-    """What was taken away from a machine that runs."""
+    """Return the injected faults of a running machine."""
     unplugged = machine in NODES and "LOWER_UP" not in output(
         *inside(machine, "ip", "-oneline", "link", "show", "eth0")
     )

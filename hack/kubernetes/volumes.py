@@ -1,7 +1,7 @@
-"""The default storage class: a folder on the node that the scheduler chose, as a static ``local`` volume.
+"""The default storage class: a folder on the scheduled node, as a static ``local`` volume.
 
-``local`` and not ``hostPath``: the kubelet gives such a volume to the pod's ``fsGroup``. A grown claim gets its size
-without more (a folder has no limit: sizes are promises here, nothing holds anyone to them).
+It is not a ``hostPath``, because the kubelet applies the pod's ``fsGroup`` only to ``local`` volumes. A resize only
+updates the recorded size. Sizes are not enforced.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 
 
 def run() -> None:
-    """Does not return; what fails is said and tried again."""
+    """Provision volumes forever. Failures are logged and retried."""
     while True:
         try:
             call("PATCH", f"{CLASSES}/{CLASS}?fieldManager={PROVISIONER}", storage_class(), APPLY)
@@ -36,7 +36,7 @@ def run() -> None:
 
 
 def once() -> None:
-    """Make what is claimed, grow what has grown, remove what was released."""
+    """Create volumes for new claims, grow resized ones and remove released ones."""
     volumes = {volume["metadata"]["name"]: volume for volume in call("GET", VOLUMES)["items"]}
     for claim in call("GET", "/api/v1/persistentvolumeclaims")["items"]:
         name = f"pvc-{claim['metadata']['uid']}"
@@ -89,7 +89,7 @@ def volume(claim: Any, name: str, node: str) -> dict[str, Any]:
 
 
 def grow(claim: Any, found: Any) -> None:
-    """The volume says the claim's size, then the claim's status does."""
+    """Set the claim's size on the volume, then in the claim's status."""
     capacity = {"storage": claim["spec"]["resources"]["requests"]["storage"]}
     if found["spec"]["capacity"] != capacity:
         call("PATCH", f"{VOLUMES}/{found['metadata']['name']}", {"spec": {"capacity": capacity}}, MERGE)

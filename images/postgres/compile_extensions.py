@@ -31,11 +31,11 @@ def install(majors: list[int]) -> Iterator[dict[str, object]]:
     run("apt-get", "install", "-yq", "--no-install-recommends", *TOOLS)
     add_releases({*RELEASES.values(), *(source.release for source in SOURCES)})
     for source in SOURCES:
-        wanted = [major for major in majors if major in source.majors]
-        if wanted and (tree := download(source)):
-            for major in wanted:
+        desired = [major for major in majors if major in source.majors]
+        if desired and (tree := download(source)):
+            for major in desired:
                 compile_for(major, source, tree)
-            yield {"purl": f"pkg:generic/{source.name}@{quote(source.version)}", "majors": wanted}
+            yield {"purl": f"pkg:generic/{source.name}@{quote(source.version)}", "majors": desired}
 
 
 def download(source: Source) -> Path | None:

@@ -32,7 +32,7 @@ def contents(folder: Path) -> dict[str, Any]:
         names |= {path.name for path in Path(settings["BINDIR"]).iterdir()}
         found[program.parts[-3]] = {
             "extensions": there,
-            "lacks": sorted(set(extensions.WANTED) - names),
+            "lacks": sorted(set(extensions.DESIRED) - names),
             "built without": [name for name, option in BUILT_WITH.items() if option not in settings["CONFIGURE"]],
         }
     return found

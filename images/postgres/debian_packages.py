@@ -62,11 +62,11 @@ def chosen(major: str, known: set[str]) -> list[str]:
     if server not in known:
         have = sorted(name.partition("-")[2] for name in known if re.fullmatch(r"postgresql-\d+", name))
         raise SourceError(f"MAJORS: this archive has no PostgreSQL {major}; it has {', '.join(have)}")
-    wanted = extensions.packages(major)
-    if lacking := sorted(name for name, package in wanted.items() if package not in known):
+    desired = extensions.packages(major)
+    if lacking := sorted(name for name, package in desired.items() if package not in known):
         sys.stderr.write(f"PostgreSQL {major}: no package for {', '.join(lacking)}\n")
     # PGDG has the just-in-time compiler in a package of its own since PostgreSQL 18.
-    return [server, *(package for package in (f"{server}-jit", *wanted.values()) if package in known)]
+    return [server, *(package for package in (f"{server}-jit", *desired.values()) if package in known)]
 
 
 def apt_install(*names: str) -> None:

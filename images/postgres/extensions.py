@@ -50,7 +50,7 @@ PACKAGES: Mapping[str, str] = {
 LANGUAGES: Mapping[str, str] = {"plpython3u": "plpython3", "pltcl": "pltcl"}
 """Extension → package, without the prefix ``postgresql-`` and the suffix ``-MAJOR``."""
 
-WANTED = (*PACKAGES, *LANGUAGES)
+DESIRED = (*PACKAGES, *LANGUAGES)
 
 
 def packages(major: str) -> dict[str, str]:

@@ -61,7 +61,7 @@ def extensions(listed: str) -> Iterator[Component]:
 
 
 def lacking(contents: str) -> Iterator[Property]:
-    """``contents`` is what ``contents.py`` wrote."""
+    """Return the missing components. ``contents`` is the output of ``contents.py``."""
     for major, found in json.loads(contents).items():
         for key in ("lacks", "built without"):
             if found[key]:

@@ -1,4 +1,4 @@
-"""The certificate of the webhook: a client that trusts what the API server is told can connect, across a renewal."""
+"""The webhook's certificate: a client that trusts the published CA bundle can connect, also across a renewal."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HOSTS = ["pgherd.herd.svc", "127.0.0.1"]
 
 
 async def connects(server: ssl.SSLContext, trusted: str, name: str) -> bool:
-    """Whether a client that trusts only this gets through."""
+    """True if a client that trusts only this bundle can connect."""
     listening = await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0, ssl=server)
     port = listening.sockets[0].getsockname()[1]
     client = ssl.create_default_context(cadata=trusted)
@@ -33,7 +33,7 @@ async def connects(server: ssl.SSLContext, trusted: str, name: str) -> bool:
     return True
 
 
-async def test_a_renewal_interrupts_nobody() -> None:
+async def test_a_renewal_interrupts_no_client() -> None:
     first = await make(HOSTS)
     second = await make(HOSTS, first)
     server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -66,7 +66,7 @@ def test_it_is_for_the_names_under_which_the_api_server_asks() -> None:
     assert hosts_of({"webhooks": [{"clientConfig": {"url": "https://127.0.0.1:9443/validate"}}]}) == ["127.0.0.1"]
 
 
-def test_what_is_no_certificate_is_refused_without_showing_it() -> None:
+def test_an_invalid_certificate_is_refused_without_being_shown() -> None:
     server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     with pytest.raises(LocalError, match="cannot be used") as refusal:
         use(server, Certificate("nothing", Secret("confidential"), "nothing"))

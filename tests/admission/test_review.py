@@ -1,4 +1,4 @@
-"""What the webhook answers: the words of the conditions, and never more refusals than needed."""
+"""The webhook's responses: the same messages as the conditions, and no unnecessary refusals."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ def ask(
     return judge(request | {"userInfo": {"username": user}}, Policy(config, "", TODAY))
 
 
-def test_a_fault_is_refused_with_object_field_and_cure() -> None:
+def test_a_fault_is_refused_with_object_field_and_fix() -> None:
     verdict = ask("CREATE", cluster(BAD_ROLE))
     assert (verdict.refusal, verdict.code) == (f"postgresql herd/acid-a: {ROLE_FAULT}", 422)
 
 
-def test_a_fault_that_was_there_before_stops_nobody() -> None:
+def test_an_existing_fault_does_not_block_an_update() -> None:
     old = cluster(BAD_ROLE)
     assert ask("UPDATE", cluster(BAD_ROLE, labels={"a": "b"}), old) == Verdict()
     better = ask("UPDATE", cluster({**BAD_ROLE, "numberOfInstances": 3}), old)
@@ -63,7 +63,7 @@ def test_a_fault_that_was_there_before_stops_nobody() -> None:
     )
 
 
-def test_what_works_otherwise_than_written_is_a_warning() -> None:
+def test_a_setting_with_a_surprising_effect_is_a_warning() -> None:
     verdict = ask("CREATE", cluster({"databases": {"shop": "nobody"}}))
     assert not verdict.refusal
     assert [warning for warning in verdict.warnings if warning.startswith("spec.databases.shop: ")]

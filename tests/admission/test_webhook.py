@@ -1,4 +1,4 @@
-"""The webhook as a real API server uses it: two operators, of which one leads, and one that goes."""
+"""The webhook with a real API server and two operators, of which one leads and one stops."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FAULTY = {"users": {"app": ["login", "nologin"]}}
 
 
 class Herd:
-    """Two operators in a namespace of their own. Who creates a cluster says by a label which of them is asked."""
+    """Two operators in their own namespace. A label on each cluster selects the one whose webhook is called."""
 
     def __init__(self, server: KubeServer, home: Path) -> None:
         self.server = server
@@ -81,7 +81,7 @@ class Herd:
         return answer.code, str(answer.body.get("message"))
 
     def refuses(self, asked: str) -> bool:
-        """Whether it refuses a faulty cluster; one that was stored is removed."""
+        """True if the webhook refuses an invalid cluster. A cluster that was stored is removed again."""
         name = f"acid-{secrets.token_hex(3)}"
         if self.create(name, asked, **FAULTY)[0] == 422:
             return True
@@ -109,7 +109,7 @@ def herd(kubernetes_server: KubeServer, tmp_path: Path) -> Iterator[Herd]:
     kubernetes_server.call("DELETE", f"/api/v1/namespaces/{herd.namespace}")
 
 
-def test_both_operators_answer_and_the_absence_of_one_blocks_nobody(herd: Herd) -> None:
+def test_both_operators_answer_and_a_missing_one_blocks_no_request(herd: Herd) -> None:
     eventually(lambda: herd.server.call("GET", herd.clusters).code == 200, "the definitions are there")
     for name in herd.operators:
         eventually(lambda name=name: herd.refuses(name), f"operator {name} is asked")
@@ -122,7 +122,7 @@ def test_both_operators_answer_and_the_absence_of_one_blocks_nobody(herd: Herd) 
     # A large object is checked, too: an API server accepts up to 3 MiB.
     assert herd.create("acid-large", "one", **FAULTY, podAnnotations={"a": "x" * 1_200_000})[0] == 422
 
-    # The same words where nobody asked the webhook.
+    # Without the webhook, the condition has the same message.
     assert herd.create("acid-bad", "nobody", **FAULTY)[0] == 201
     path = f"{herd.clusters}/acid-bad"
     eventually(lambda: condition(herd.call("GET", path), "ConfigurationValid") == FAULT, "the condition says it")

@@ -1,4 +1,4 @@
-"""Manifests for tests: the one everybody knows, and one in which every field is set."""
+"""Manifests for tests: a minimal one, and one in which every field is set."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A structural schema as a flat list of nodes, in the notation of the reference's machine-readable lists."""
+"""A structural schema as a flat list of nodes, in the notation of the Zalando specification's lists."""
 
 from __future__ import annotations
 
@@ -59,12 +59,12 @@ def flatten(schema: dict[str, Any], path: str = "", required: bool = False) -> d
 
 @cache
 def reference_fields() -> dict[str, dict[str, Any]]:
-    """Path to record of every field of the reference's ``postgresql`` resource."""
+    """Return path → record for every field of the Zalando ``postgresql`` resource."""
     return {one["path"]: one for one in json.loads((REFERENCE / "postgresql-fields.json").read_text())}
 
 
 @cache
 def reference_options() -> dict[str, dict[str, Any]]:
-    """Our option path (``kubernetes.pod_role_label``) to the record of the reference's option."""
+    """Return our option path (``kubernetes.pod_role_label``) → record of the Zalando option."""
     records = json.loads((REFERENCE / "operator-options.json").read_text())
     return {(one["crd_path"] or one["configmap_key"]).removeprefix("configuration."): one for one in records}

@@ -21,7 +21,7 @@ def script(name: str) -> ModuleType:
 
 
 def program(name: str) -> Path:
-    """One of ``hack/programs.json``. The test is skipped where it can be had neither from the network nor here."""
+    """Return a program of ``hack/programs.json``. Skip the test if it is neither installed nor downloadable."""
     module = script("programs")
     try:
         there: Path = module.find(name)

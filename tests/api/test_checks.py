@@ -1,4 +1,4 @@
-"""Names, roles and containers: what stops a cluster, and what only deserves a word."""
+"""Checks of names, roles and containers: errors that stop a cluster, and notices that do not."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ CONTAINER = {"name": "a", "image": "b"}
         ({"resources": {"limits": {"hugepages-2Mi": "1e999Gi"}}}, {}, "spec.resources.limits.hugepages-2Mi"),
     ],
 )
-def test_what_stops_a_cluster(spec: dict[str, Any], options: dict[str, Any], path: str) -> None:
+def test_errors_that_stop_a_cluster(spec: dict[str, Any], options: dict[str, Any], path: str) -> None:
     config = overridden(CONFIG, options)
     assert [fault.path for fault in check_postgresql(parse_postgresql(minimal(**spec)), config)] == [path]
 
@@ -86,11 +86,11 @@ def test_good_manifests_pass(document: dict[str, Any]) -> None:
     ],
 )
 def test_names_that_no_service_can_have_stop_new_clusters_only(name: str, fix: str | None) -> None:
-    """A cluster that the reference made goes on, whatever its name is."""
+    """A cluster that the Zalando operator created keeps running with any name."""
     cluster = parse_postgresql(named(name))
     faults = check_postgresql(cluster, CONFIG)
     assert [fault.path for fault in faults] == (["metadata.name"] if fix else [])
-    assert all(fault.cure.endswith(fix or "") for fault in faults)
+    assert all(fault.fix.endswith(fix or "") for fault in faults)
     assert check_postgresql(cluster, CONFIG, created=True) == []
 
 
@@ -144,7 +144,7 @@ def test_a_section_that_counts_by_its_presence_is_not_switched_off(spec: dict[st
 def test_unknown_keys_with_the_nearest_known_one() -> None:
     document = minimal(numberOfInstance=3, resources={"limit": {}}, env=[{"name": "a", "vale": "b"}], users={"x": []})
     document["spec"]["preparedDatabases"] = {"bar": {"schemas": {"data": {"defaultUser": True}}}}
-    found = {fault.path: fault.cure for fault in unknown_keys(document)}
+    found = {fault.path: fault.fix for fault in unknown_keys(document)}
     assert found == {
         "spec.numberOfInstance": "did you mean numberOfInstances?",
         "spec.resources.limit": "did you mean limits?",

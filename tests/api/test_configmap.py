@@ -91,7 +91,7 @@ def test_go_durations(text: str, seconds: float) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "5", "5 m", "m", "1d", "1h 2m", ".s", "1e3s", "-", "300000000h", "1H"])
-def test_not_go_durations(text: str) -> None:
+def test_invalid_go_durations(text: str) -> None:
     with pytest.raises(ValueError):
         parse_duration(text)
 
@@ -148,7 +148,7 @@ def test_typed_values() -> None:
 
 
 def test_spaces_count_in_maps_and_not_in_the_definition_of_a_role() -> None:
-    """The reference retains the claims here: `` delete`` is not the word ``delete``. The notice says so."""
+    """The Zalando operator retains the claims here, because `` delete`` is not ``delete``. A notice reports this."""
     data = {
         "infrastructure_roles_secrets": "secretname: roles, userkey: user,\n passwordkey : password",
         "persistent_volume_claim_retention_policy": "when_deleted: delete,when_scaled:retain",
@@ -174,7 +174,7 @@ def test_spaces_count_in_maps_and_not_in_the_definition_of_a_role() -> None:
         ("node_readiness_label_merge", "XOR", ""),
     ],
 )
-def test_words_that_the_reference_does_not_check(key: str, value: str, acts_like: str) -> None:
+def test_values_that_zalando_does_not_check(key: str, value: str, acts_like: str) -> None:
     config = parse_configmap({key: value})
     assert getattr(config.kubernetes, key, getattr(config.major_version_upgrade, key, None)) == acts_like
 

@@ -1,4 +1,4 @@
-"""Between the two forms of the configuration: the meaning is kept, and what cannot be kept is said."""
+"""Conversion between the two forms of the configuration keeps the meaning, and reports what it cannot keep."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def test_any_text_form_has_a_crd_form_of_the_same_meaning(data: st.DataObject) -
         (parse_configmap({"enable_load_balancer": "true"}), "enable_load_balancer"),
     ],
 )
-def test_what_the_crd_form_cannot_say(config: OperatorConfiguration, path: str) -> None:
+def test_values_that_the_crd_form_cannot_express(config: OperatorConfiguration, path: str) -> None:
     assert [fault.path for fault in to_crd(config)[1]] == [path]
 
 
@@ -121,7 +121,7 @@ def test_what_the_crd_form_cannot_say(config: OperatorConfiguration, path: str) 
         ),
     ],
 )
-def test_what_the_text_form_cannot_say(config: OperatorConfiguration, path: str) -> None:
+def test_values_that_the_text_form_cannot_express(config: OperatorConfiguration, path: str) -> None:
     assert [fault.path for fault in to_configmap(config)[1]] == [path]
 
 

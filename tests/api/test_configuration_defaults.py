@@ -1,4 +1,4 @@
-"""Effective values of every option in both forms, and the layers of defaults, against the reference's list."""
+"""Effective values of every option in both forms, and the layers of defaults, compared with the specification."""
 
 from __future__ import annotations
 

@@ -100,7 +100,7 @@ def test_tables_name_fields_that_exist() -> None:
 
 
 def test_costs_are_those_that_the_planner_computes() -> None:
-    """Two that people have been told wrongly, and an object as dear as its dearest field."""
+    """Checks two costs that were once documented wrongly, and that an object costs as much as its costliest field."""
     assert cost_of("spec.patroni.pg_hba") is Cost.ROLLING_UPDATE
     assert cost_of("spec.teamId") is Cost.ROLLING_UPDATE
     assert (cost_of("spec.volume.size"), cost_of("spec.volume")) == (Cost.NOTHING, Cost.ROLLING_UPDATE)
@@ -122,8 +122,8 @@ def test_annotated_examples_are_valid_and_complete(kind: str) -> None:
     assert unknown_keys(document, kind) == []
     keys = {key for one in ("spec", "configuration") for key in document.get(one, {})}
     schema = schemas()[kind][0]["properties"]
-    wanted = set(schema.get("spec", schema.get("configuration"))["properties"])
-    assert wanted - keys <= {"init_containers", "pod_priority_class_name", "useLoadBalancer", "replicaLoadBalancer"}
+    desired = set(schema.get("spec", schema.get("configuration"))["properties"])
+    assert desired - keys <= {"init_containers", "pod_priority_class_name", "useLoadBalancer", "replicaLoadBalancer"}
 
 
 @pytest.mark.parametrize("kind", PARSERS)
@@ -178,7 +178,7 @@ def test_descriptions_are_for_people_who_have_no_specification() -> None:
 
 
 def test_written_pages_are_up_to_date() -> None:
-    """They are made here and not for each worker that collects tests: that takes a second."""
+    """The documents are generated here instead of during collection, because that takes a second per worker."""
     documents = script("reference_docs").documents()
     old = [file for file, text in documents.items() if (ROOT / file).read_text() != text]
     assert old == [], "run hack/reference_docs.py"

@@ -1,4 +1,4 @@
-"""Reading `postgresql` objects: what is accepted, what is refused, and in which words."""
+"""Parsing `postgresql` objects: accepted input, refused input and the messages."""
 
 from __future__ import annotations
 
@@ -143,7 +143,7 @@ def test_refused_by_the_schema(spec: dict[str, Any], path: str, problem: str) ->
         ),
     ],
 )
-def test_stored_by_the_api_server_and_invalid_all_the_same(spec: dict[str, Any], path: str) -> None:
+def test_stored_by_the_api_server_but_invalid(spec: dict[str, Any], path: str) -> None:
     assert paths(**spec) == [path]
     assert schema_faults(minimal(**spec)) == []
 

@@ -37,7 +37,7 @@ def test_any_json_under_known_keys_is_read_or_refused(spec: dict[str, Any]) -> N
 
 
 @given(valid_specs())
-def test_whatever_the_schema_allows_passes_the_model(spec: dict[str, Any]) -> None:
+def test_every_manifest_that_the_schema_allows_passes_the_model(spec: dict[str, Any]) -> None:
     document = {"metadata": {"name": "a"}, "spec": spec}
     assert schema_faults(document) == []
     if not faults(document):

@@ -52,7 +52,7 @@ def create(server: KubeServer, kind: str, document: dict[str, Any], *, dry: bool
 
 
 def formatted_list(fault: Fault) -> bool:
-    """A gap of the API server: where a string with a format is wanted, it lets a list pass."""
+    """True for a gap of the API server: it accepts a list where a formatted string is expected."""
     return (fault.path, fault.value) == ("spec.clone.uid", "a list")
 
 
@@ -71,7 +71,7 @@ def test_the_server_agrees_about_every_changed_leaf(server: KubeServer) -> None:
 
 
 @pytest.mark.parametrize("document", [minimal(), full()], ids=["minimal", "full"])
-def test_what_the_server_stores_reads_the_same(server: KubeServer, document: dict[str, Any]) -> None:
+def test_a_stored_manifest_parses_the_same(server: KubeServer, document: dict[str, Any]) -> None:
     document["metadata"].pop("namespace", None)
     answer = create(server, "postgresqls", document)
     assert answer.code == 201, answer.body
@@ -204,7 +204,9 @@ def test_the_default_configuration_survives_the_server(server: KubeServer) -> No
 
 @settings(max_examples=60)
 @given(valid_specs())
-def test_whatever_the_schema_allows_is_stored_and_reads_the_same(server: KubeServer, spec: dict[str, Any]) -> None:
+def test_every_manifest_that_the_schema_allows_is_stored_and_parses_the_same(
+    server: KubeServer, spec: dict[str, Any]
+) -> None:
     document = {"kind": "postgresql", "metadata": {"name": "a"}, "spec": spec}
     answer = create(server, "postgresqls", document)
     assert answer.code == 201, answer.body

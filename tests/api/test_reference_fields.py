@@ -1,4 +1,4 @@
-"""Our CRDs against the reference's, node by node; every difference is listed with its reason."""
+"""Our CRDs compared with the Zalando operator's, node by node. Every difference is listed with its reason."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def entries(path: str) -> list[Difference]:
 
 
 def expected(path: str, kind: str, constraints: dict[str, Any], default: Any) -> Node:
-    """The reference's node with our listed differences applied."""
+    """Return the Zalando node with our listed differences applied."""
     changed = dict(constraints)
     for entry in entries(path):
         changed |= entry.schema

@@ -1,4 +1,4 @@
-"""Verdicts of the compatibility page against the code: what is called supported is read, what is not is told."""
+"""Checks the compatibility page against the code: supported settings are read, and the others are reported."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ ROWS = WORDS.findall(compatibility_page())
 
 @cache
 def read() -> tuple[frozenset[str], frozenset[str], tuple[re.Pattern[str], ...]]:
-    """Attributes and strings of the operator's code, and attributes that it composes (``f"enable_{role}_port"``)."""
+    """Return the attributes and strings in the operator's code, including composed ones (``f"enable_{role}_port"``)."""
     attributes: set[str] = set()
     texts: set[str] = set()
     composed: set[str] = set()
@@ -73,7 +73,7 @@ def test_every_field_and_option_has_one_verdict() -> None:
 
 
 @pytest.mark.parametrize("path", all_options())
-def test_an_option_is_read_exactly_if_it_is_said_to_count(path: str) -> None:
+def test_an_option_is_read_exactly_if_it_is_listed_as_supported(path: str) -> None:
     verdict, key = verdict_of_option(path), all_options()[path].key
     gap = support.gap_of_option(path)
     if verdict.word in (Support.SUPPORTED, Support.DIFFERS):
@@ -83,7 +83,7 @@ def test_an_option_is_read_exactly_if_it_is_said_to_count(path: str) -> None:
 
 
 def model_fields(model: type[BaseModel], path: str) -> Iterator[tuple[str, str]]:
-    """Path in YAML and attribute of everything below a model."""
+    """Yield the YAML path and attribute of every field under a model."""
     for name, info in model.model_fields.items():
         here = f"{path}.{info.alias or name}"
         yield here, name
@@ -113,7 +113,7 @@ def test_a_supported_field_is_read() -> None:
     assert {path for path in unread if verdict_of_field(path).word in (Support.SUPPORTED, Support.DIFFERS)} == set()
 
 
-def test_paths_of_gaps_exist_and_nothing_stands_twice() -> None:
+def test_paths_of_gaps_exist_and_are_unique() -> None:
     rows = dict(ROWS)
     listed = [path for gap in GAPS for path in (*gap.fields, *gap.options)] + list(WITHOUT_EFFECT)
     assert sorted(set(listed)) == sorted(listed)
@@ -130,7 +130,7 @@ def value_at(path: str) -> Any:
 
 @pytest.mark.parametrize("path", [path for gap in GAPS for path in gap.fields])
 def test_page_and_condition_agree(path: str) -> None:
-    """A manifest with only this field says so, with the words of the page; one without does not."""
+    """A manifest with this field gets a notice with the text of the page. One without it gets none."""
     manifest = copy.deepcopy(minimal())
     manifest["spec"].pop("preparedDatabases", None)
     assert unhandled_fields(parse_postgresql(manifest)) == ()
@@ -173,6 +173,6 @@ def test_options_without_effect_are_reported_when_set() -> None:
         {"major_version_upgrade_mode": "off"},
     ],
 )
-def test_what_asks_for_nothing_is_not_told(data: dict[str, str]) -> None:
-    """A feature that is switched off is not missed, whatever its other options say."""
+def test_settings_that_request_nothing_are_not_reported(data: dict[str, str]) -> None:
+    """A disabled feature is not reported, regardless of its other options."""
     assert notices(parse_configmap(data)) == []

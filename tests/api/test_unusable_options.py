@@ -1,4 +1,4 @@
-"""Operator settings that can be read and with which no cluster works as intended."""
+"""Operator settings that parse but would break every cluster."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_the_defaults_work() -> None:
     ],
     ids=str,
 )
-def test_what_no_cluster_can_work_with(option: str, value: Any, words: str) -> None:
+def test_options_that_break_every_cluster(option: str, value: Any, words: str) -> None:
     found = unusable_options(overridden(default_configuration(), {option: value}))
     assert [fault.path for fault in found] == ([option] if words else [])
     assert all(words in str(fault) for fault in found)

@@ -132,11 +132,11 @@ def test_next_opening(windows: list[str], start: datetime) -> None:
 
 
 @given(st.integers(0, 6), st.integers(0, 1439), st.integers(0, 1439), st.datetimes(timezones=st.just(UTC)))
-def test_the_next_opening_is_open(day: int, start: int, length: int, moment: datetime) -> None:
+def test_the_next_opening_is_open(day: int, start: int, length: int, timestamp: datetime) -> None:
     window = Window(day, start, min(1439, start + length))
     assert parse_window(str(window)) == window
-    if moment.year < 9999:
-        assert is_open([window], next_opening([window], moment))
+    if timestamp.year < 9999:
+        assert is_open([window], next_opening([window], timestamp))
 
 
 @pytest.mark.parametrize(

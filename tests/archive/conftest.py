@@ -52,7 +52,7 @@ def store(variables: dict[str, str]) -> Store:
 
 @pytest.fixture
 def scripted(servers: object_stores.Servers) -> Iterator[tuple[ScriptedStore, dict[str, str]]]:
-    """An S3 store behind a proxy that fails on demand, and what names an empty archive there."""
+    """An S3 store behind a proxy that fails on demand, and the variables of an empty archive in it."""
     variables = servers.variables("s3", uuid.uuid4().hex)
     with scripted_store(variables["AWS_ENDPOINT"]) as proxy:
         yield proxy, proxy.in_front_of(variables)

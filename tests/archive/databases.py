@@ -23,7 +23,7 @@ from pgarchive.archive import Archive, open_archive
 from postgresql_server import binaries
 
 START_SECONDS = 240
-# PostgreSQL refuses to run as root. So it is another user in a namespace of its own, who reads all that root may read.
+# PostgreSQL refuses to run as root. In a user namespace it runs as another user, with root's file access.
 _USER = ["unshare", "-U", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
 _SETTINGS = {
     "listen_addresses": "",
@@ -64,8 +64,8 @@ class Database:
             self.stop()
 
     def start(self, **settings: str) -> None:
-        wanted = {"unix_socket_directories": str(self.folder), **_SETTINGS, **settings}
-        options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in wanted.items())
+        desired = {"unix_socket_directories": str(self.folder), **_SETTINGS, **settings}
+        options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in desired.items())
         log = self.folder / "log"
         # Without pipes: the server would keep them open.
         command = [*_USER, str(binaries(self.major) / "bin" / "pg_ctl"), "-D", str(self.data), "-w"]
@@ -82,9 +82,9 @@ class Database:
     def replayed(self, primary: psycopg.Connection[Any]) -> None:
         """Wait until this replica has a checkpoint that the primary made last, so that a backup can start there."""
         question = "SELECT redo_lsn FROM pg_control_checkpoint()"
-        wanted, deadline = primary.execute(question).fetchone(), time.monotonic() + START_SECONDS
+        desired, deadline = primary.execute(question).fetchone(), time.monotonic() + START_SECONDS
         with self.connect() as connection:
-            while connection.execute(question).fetchone() != wanted:
+            while connection.execute(question).fetchone() != desired:
                 connection.execute("CHECKPOINT")
                 assert time.monotonic() < deadline, (self.folder / "log").read_text()[-3000:]
                 time.sleep(0.05)

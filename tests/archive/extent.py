@@ -1,4 +1,4 @@
-"""How much is tested: ``make test-archive`` sets ``PGHERD_ARCHIVE=all``, ``make test`` takes a selection."""
+"""The extent of the archive tests: everything with ``PGHERD_ARCHIVE=all``, a selection in ``make test``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The archiver without a server: what it sends, marks, and leaves when it is killed at any call to the store."""
+"""The archiver without a server: sending, marking, and the state after a kill at any call to the store."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_one_question_sends_all_that_waits(data: Path, variables: dict[str, str]
         assert time.monotonic() < deadline
 
 
-def test_no_wal_goes_where_the_history_of_its_timeline_is_refused(data: Path, variables: dict[str, str]) -> None:
+def test_no_wal_is_sent_if_its_timeline_history_is_refused(data: Path, variables: dict[str, str]) -> None:
     """Two members were promoted to the same number, and the other one came first."""
     open_store(variables).write(f"wal_005/{WAITING[0]}.lz4", codec_of({}).encode([b"1\t0/1000000\tother"]))
     service = Service.of(data, variables)
@@ -114,7 +114,7 @@ def test_a_standby_sends_what_the_primary_does_not(standby: Path, variables: dic
     assert WAITING[1] in names(variables)
 
 
-def test_a_former_primary_sends_what_it_has_before_it_is_rewound(standby: Path, variables: dict[str, str]) -> None:
+def test_a_demoted_primary_sends_its_wal_before_it_is_rewound(standby: Path, variables: dict[str, str]) -> None:
     """Patroni asks for it while PostgreSQL is stopped. The new primary never sends this file."""
     (standby / "postmaster.pid").write_text(f"{2**22 + 1}\n")
     ready(standby, WAITING[1]).touch()
@@ -129,7 +129,7 @@ def test_a_standby_that_stops_does_not_wait(standby: Path, variables: dict[str, 
 
 
 def test_a_standby_does_not_wait_for_a_silent_store(standby: Path) -> None:
-    """It is asked for several files before PostgreSQL takes connections, each of which took two minutes."""
+    """PostgreSQL asks for several files before it accepts connections, and each request took two minutes."""
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         silent.listen()
@@ -151,8 +151,8 @@ def test_a_standby_reads_from_a_bucket_that_it_may_not_list(standby: Path, stora
         storage.faults = Faults()
 
 
-def test_what_was_loaded_ahead_goes_when_the_server_streams(standby: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It would take 128 MB of a small volume for good."""
+def test_prefetched_wal_is_removed_when_the_server_streams(standby: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It would permanently take 128 MB of a small volume."""
     service = Service.of(standby, {"WALG_FILE_PREFIX": str(WALG)})
     service.fetch(WAITING[1], standby / "pg_wal" / "RECOVERYXLOG", patiently=False)
     ahead, deadline = standby.parent / "archiver" / "ahead", time.monotonic() + PATIENCE
@@ -226,12 +226,12 @@ def test_wal_is_given_up_only_where_that_is_allowed(data: Path, no_store: WalArc
     careful = Service(data, no_store, Volume(data, may_give_up=False, full=0))
     with pytest.raises(Unavailable, match="not-mounted"):
         careful.push(WAITING[1])
-    wanted = data.parent / "archiver" / "backup-wanted"
-    assert not wanted.exists()
+    desired = data.parent / "archiver" / "backup-wanted"
+    assert not desired.exists()
     with pytest.raises(Unavailable):
         Service(data, no_store, Volume(data, may_give_up=True)).push(WAITING[1])
     Service(data, no_store, Volume(data, may_give_up=True, full=0)).push(WAITING[1])
-    assert f"{WAITING[1]} was given up" in wanted.read_text()
+    assert f"{WAITING[1]} was given up" in desired.read_text()
 
 
 def somewhere_else(variables: dict[str, str], name: str) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Archives that the real WAL-G 3.0.9 wrote, restored by us alone to each moment that was noted when they were made."""
+"""Archives written by the real WAL-G 3.0.9, restored by pgarchive to each recorded point in time."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ pytestmark = pytest.mark.cluster
 
 
 def cases() -> Iterator[Any]:
-    """Each moment by its time and by its position, or a selection of them by their time."""
+    """Yield each point in time by time and by position, or only a selection by time."""
     for name, facts in EXPECTED.items():
-        for moment in facts["moments"]:
+        for timestamp in facts["moments"]:
             for kind in ("time", "lsn"):
-                selected = moment["moment"] in SELECTION if name == CHAIN else moment is facts["moments"][-1]
+                selected = timestamp["moment"] in SELECTION if name == CHAIN else timestamp is facts["moments"][-1]
                 marks = () if selected and kind == "time" else only_in_all
-                yield pytest.param(name, moment, kind, id=f"{name}-{moment['moment']}-{kind}", marks=marks)
+                yield pytest.param(name, timestamp, kind, id=f"{name}-{timestamp['moment']}-{kind}", marks=marks)
 
 
 def archive_of(name: str) -> Archive:
     return open_archive({"WALG_FILE_PREFIX": str(ROOT / name)})
 
 
-def recover(name: str, target: Target, database: Database, wanted: Choice | None = None) -> Choice:
+def recover(name: str, target: Target, database: Database, desired: Choice | None = None) -> Choice:
     """Restore, start and wait for the end of recovery; the server runs then."""
     archive = archive_of(name)
     found = target_search.find(archive, read_contents(archive), target)
@@ -65,18 +65,18 @@ def content(database: Database) -> tuple[list[int], str]:
         return ids, digest
 
 
-@pytest.mark.parametrize(("name", "moment", "kind"), list(cases()))
-def test_each_moment_comes_back(name: str, moment: dict[str, Any], kind: str) -> None:
-    time, lsn = datetime.fromisoformat(moment["time"]), parse_lsn(moment["lsn"])
+@pytest.mark.parametrize(("name", "timestamp", "kind"), list(cases()))
+def test_each_point_in_time_is_restored(name: str, timestamp: dict[str, Any], kind: str) -> None:
+    time, lsn = datetime.fromisoformat(timestamp["time"]), parse_lsn(timestamp["lsn"])
     target = (
-        Target(time=time, timeline=moment["timeline"])
+        Target(time=time, timeline=timestamp["timeline"])
         if kind == "time"
-        else Target(lsn=lsn, timeline=moment["timeline"])
+        else Target(lsn=lsn, timeline=timestamp["timeline"])
     )
     with place(EXPECTED[name]["postgres"]) as database:
         recover(name, target, database)
         try:
-            assert content(database) == (moment["event_ids"], moment["filler_md5"])
+            assert content(database) == (timestamp["event_ids"], timestamp["filler_md5"])
             if apart := EXPECTED[name].get("tablespace"):
                 with database.connect() as connection:
                     rows = connection.execute(f"SELECT count(*) FROM {apart['table']}").fetchone()
@@ -103,9 +103,9 @@ def test_a_name_and_the_ends_of_both_timelines(target: Target, ids: list[int]) -
             database.stop("immediate")
 
 
-def test_a_moment_before_the_increment_needs_the_full_backup() -> None:
-    moment = EXPECTED[CHAIN]["moments"][0]
-    choice = choose(read_contents(archive_of(CHAIN)), Target(time=datetime.fromisoformat(moment["time"])))
+def test_a_time_before_the_increment_needs_the_full_backup() -> None:
+    timestamp = EXPECTED[CHAIN]["moments"][0]
+    choice = choose(read_contents(archive_of(CHAIN)), Target(time=datetime.fromisoformat(timestamp["time"])))
     assert isinstance(choice, Choice)
     assert [backup.name for backup in choice.chain] == ["base_000000010000000000000002"]
 
@@ -121,12 +121,12 @@ def test_a_second_try_empties_no_folder_but_those_of_the_first(tmp_path: Path) -
     archive = archive_of("zstd-tablespace-pg18")
     (backup,) = read_contents(archive).backups
     (oid,) = (space.oid for space in backup.tablespaces)
-    data, first, living = (tmp_path / name for name in ("data", "first", "living"))
+    data, first, running = (tmp_path / name for name in ("data", "first", "running"))
     restore.restore(archive, [backup], data, restore.Options(places={oid: first}, sync=False))
     (data / restore.MARK).touch()
-    living.mkdir()
-    (living / "precious").touch()
-    with pytest.raises(restore.NotEmpty, match="living"):
-        restore.restore(archive, [backup], data, restore.Options(places={oid: living}, sync=False))
-    assert (living / "precious").exists()
+    running.mkdir()
+    (running / "precious").touch()
+    with pytest.raises(restore.NotEmpty, match="running"):
+        restore.restore(archive, [backup], data, restore.Options(places={oid: running}, sync=False))
+    assert (running / "precious").exists()
     restore.restore(archive, [backup], data, restore.Options(places={oid: first}, sync=False))

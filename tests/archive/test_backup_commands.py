@@ -123,7 +123,7 @@ def test_calls_of_walg_delete_what_it_would(call: str, deleted: list[object]) ->
     assert deletion_of(FOUR, what, words).backups == tuple(backup.name for backup in deleted)  # type: ignore[attr-defined]
 
 
-def test_what_cannot_be_restored_is_not_retained_in_place_of_what_can() -> None:
+def test_retention_does_not_prefer_an_unrestorable_backup() -> None:
     """WAL was no longer archived when the last two backups were made."""
     archive = contents([FIRST, BETWEEN, SECOND, LAST], range(5, 25))
     assert deletion_of(archive, "retain", ["2"]).backups == ()

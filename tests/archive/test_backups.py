@@ -90,7 +90,7 @@ _NOT_COMPARED = {"pg_control", "pg_internal.init", "backup_manifest", "postmaste
 
 
 def relations(data: Path) -> dict[str, bytes]:
-    """All files of databases and shared catalogues, with those in tablespaces."""
+    """Return all files of databases and shared catalogs, including those in tablespaces."""
     directories = [data / "base", data / "global", *(data / "pg_tblspc").iterdir()]
     files = (file for folder in directories for file in folder.rglob("*") if file.is_file())
     return {str(file.relative_to(data)): file.read_bytes() for file in files if file.name not in _NOT_COMPARED}
@@ -180,8 +180,8 @@ def stored_files(archive: Archive, made: Backup) -> set[str]:
     }
 
 
-def test_a_replica_makes_backups_and_goes_on_after_its_promotion() -> None:
-    """Its increments are based on the primary's backup, and one of the new timeline on those of the old one."""
+def test_a_replica_takes_backups_and_continues_after_its_promotion() -> None:
+    """The replica's increments build on the primary's backup, and the new timeline's on those of the old one."""
     with source(18) as original, place(18) as replica, place(18) as copy:
         primary, archive = original.database, original.archive
         with primary.running(**original.archiving, summarize_wal="on") as connection:
@@ -193,7 +193,7 @@ def test_a_replica_makes_backups_and_goes_on_after_its_promotion() -> None:
             replica.start(**original.archiving, summarize_wal="on")
             try:
                 first = backup.back_up(archive, primary.data, primary.conninfo, CHAIN)
-                # Without a checkpoint in between, which the replica has to ask for.
+                # No checkpoint happens in between, so the replica has to request one.
                 policy = replace(CHAIN, primary=primary.conninfo)
                 connection.execute("UPDATE event SET n = -n WHERE n % 100 = 0")
                 second = backup.back_up(archive, replica.data, replica.conninfo, policy)
@@ -301,7 +301,7 @@ class Meanwhile:
 
 
 def test_a_tablespace_that_is_created_during_the_backup() -> None:
-    """Recovery creates it again, and would end where it is there already."""
+    """Recovery creates it again, and would fail if it already existed."""
     with source(18) as original, place(18) as copy:
         database, archive = original.database, original.archive
         (database.folder / "space").mkdir(mode=0o700)

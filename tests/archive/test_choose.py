@@ -1,4 +1,4 @@
-"""Which backups lead to a moment, and what is said when none does."""
+"""Choosing the backups for a point in time, and the errors if there are none."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_an_empty_archive_is_refused() -> None:
     assert refused(contents([], range(5)), Target()) == Impossible("the archive has no backup")
 
 
-def test_a_moment_before_the_data_were_exchanged_is_still_there() -> None:
+def test_a_time_before_the_data_was_swapped_is_still_restorable() -> None:
     """Timeline 2 starts a new history: its history file names no ancestor."""
     after = full_backup(40, timeline=2)
     archive = contents([FIRST, SECOND, after], range(5, 35), {2: range(37, 50)}, t2="# new history\n")
@@ -123,7 +123,7 @@ def test_a_timeline_that_was_given_up_is_no_history_of_its_own() -> None:
     assert isinstance(choose(archive, Target(time=time_of(30))), Impossible)
 
 
-def test_of_two_histories_with_one_moment_the_later_one_counts() -> None:
+def test_if_two_histories_contain_a_time_the_later_one_is_used() -> None:
     """The data of timeline 2 served from 20 to 25, and then those of timeline 1 came back."""
     given_up = full_backup(21, timeline=2)
     archive = contents([FIRST, given_up], range(5, 40), {2: range(20, 26)}, t2="# new history\n")

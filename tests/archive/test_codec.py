@@ -1,4 +1,4 @@
-"""Compression, there and back, and what happens to content that was cut off or changed."""
+"""Compression round trips, and the handling of truncated or changed content."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def pieces(content: bytes) -> list[bytes]:
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_what_is_written_can_be_read(method: str) -> None:
+def test_compressed_data_can_be_read(method: str) -> None:
     codec = codec_of({"WALG_COMPRESSION_METHOD": method})
     stored = b"".join(codec.encode(pieces(CONTENT)))
     assert b"".join(codec.decode("part" + codec.suffix, pieces(stored))) == CONTENT

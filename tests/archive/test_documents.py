@@ -1,5 +1,4 @@
-"""The JSON documents of a backup: what the real WAL-G wrote is read, and written the same; large ones are read as
-streams."""
+"""The JSON documents of a backup: WAL-G's are read and written back unchanged, and large ones are streamed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Client-side encryption, there and back; Debian's gpg judges what we write and writes what we read."""
+"""Client-side encryption round trips. Debian's gpg reads our output and writes our input."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def gpg(home: Path, *arguments: str, content: bytes = b"") -> bytes:
 def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """A keyring with one key, which has a pass phrase."""
     home = tmp_path_factory.mktemp("gpg")
-    # Without it the agent measures for seconds how much work a guess of the pass phrase should be.
+    # Without this, the agent spends seconds calibrating its passphrase hashing.
     (home / "gpg-agent.conf").write_text("s2k-count 65536\n")
     gpg(home, "--quick-generate-key", "backup@example.org", "future-default", "default", "never")
     yield home
@@ -48,7 +48,7 @@ def keys(request: pytest.FixtureRequest) -> dict[str, str]:
     return {"WALG_PGP_KEY": key, "WALG_PGP_KEY_PASSPHRASE": "pass phrase"}
 
 
-def test_what_is_encrypted_can_be_read_with_the_key_only(keys: dict[str, str]) -> None:
+def test_encrypted_data_can_be_read_only_with_the_key(keys: dict[str, str]) -> None:
     codec = codec_of(keys)
     stored = b"".join(codec.encode(CONTENT))
     assert b"".join(codec.decode("part.lz4", [stored[:10], stored[10:]])) == b"".join(CONTENT)
@@ -127,7 +127,7 @@ def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) 
 
 
 def test_an_increment_needs_a_parent_with_the_same_key(tmp_path: Path, home: Path) -> None:
-    """Else no setting could restore the chain."""
+    """Otherwise no setting could restore the chain."""
     public = {"WALG_PGP_KEY": gpg(home, "--armor", "--export").decode()}
     parent = full_backup(1)
     for keys, fitting in (({}, [{}]), (SODIUM, [SODIUM]), (OTHER, [OTHER]), (public, [public])):

@@ -24,7 +24,7 @@ def faulty(storage: Storage) -> Iterator[tuple[Storage, Store]]:
 
 
 @pytest.mark.parametrize("faults", [Faults(errors=3), Faults(delay=0.3), Faults(cut=2)], ids=["500", "slow", "cut"])
-def test_what_passes_is_not_noticed(faulty: tuple[Storage, Store], faults: Faults) -> None:
+def test_transient_faults_are_retried(faulty: tuple[Storage, Store], faults: Faults) -> None:
     storage, store = faulty
     store.create("one", [CONTENT])
     storage.faults = faults
@@ -34,7 +34,7 @@ def test_what_passes_is_not_noticed(faulty: tuple[Storage, Store], faults: Fault
     assert faults.errors == faults.cut == 0
 
 
-def test_a_store_that_goes_on_failing_is_given_up(faulty: tuple[Storage, Store]) -> None:
+def test_a_store_that_keeps_failing_is_given_up(faulty: tuple[Storage, Store]) -> None:
     storage, _ = faulty
     store = open_store(storage.variables("path"), patience=1)
     storage.faults = Faults(errors=10**6)

@@ -95,7 +95,7 @@ def test_a_killed_backup_is_none_or_whole(running: Source, after: bool) -> None:
             break
         contents = read_contents(archive)
         for name in contents.by_name.keys() - known:
-            # Its last WAL file may still be on its way.
+            # Its last WAL file may not be archived yet.
             found = [
                 problem
                 for problem in problems(archive, contents, contents.by_name[name], 2)

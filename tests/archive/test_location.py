@@ -1,4 +1,4 @@
-"""How an archive is reached and protected, from the variables that name it."""
+"""The location and protection of an archive, derived from its variables."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_a_protection_of_another_store_is_no_fault() -> None:
     open_store({**S3, "GCS_ENCRYPTION_KEY": "key", "S3_RETENTION_PERIOD": "-1"})
 
 
-def test_archives_go_on_without_a_retention_lock() -> None:
+def test_archiving_works_without_a_retention_lock() -> None:
     """The operator warns of it. No archive at all would be worse."""
     open_store({**S3, "S3_RETENTION_PERIOD": "86400"})
 

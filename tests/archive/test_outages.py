@@ -1,5 +1,6 @@
-"""Stores that throttle, cut connections, lose answers and are away for a while: what is asked of them succeeds all the
-same, and never only seemingly."""
+"""Stores that throttle, cut connections, lose responses or are briefly unreachable. Requests still succeed, and
+never report a false success.
+"""
 
 from __future__ import annotations
 
@@ -79,8 +80,8 @@ def test_a_short_outage_is_not_noticed(scripted: Scripted, fault: Fault) -> None
     assert list(store.tree("")) == []
 
 
-def test_a_read_goes_on_where_it_was_cut(scripted: Scripted) -> None:
-    """It takes longer than the patience: only the time without progress counts."""
+def test_a_cut_read_resumes_at_its_offset(scripted: Scripted) -> None:
+    """The transfer takes longer than the timeout, which counts only time without progress."""
     proxy, variables = scripted
     open_store(variables).write("large", pieces(LARGE))
     store = open_store(variables, patience=0.5)
@@ -183,8 +184,8 @@ def test_a_deletion_that_is_refused_for_one_object_fails(scripted: Scripted) -> 
         open_store(variables).delete(["one", "two"])
 
 
-def test_a_throttled_store_still_keeps_what_is_there(scripted: Scripted) -> None:
-    """The store is asked once whether it can be told to replace nothing. Outages meanwhile must not mean no."""
+def test_a_throttled_store_still_keeps_existing_objects(scripted: Scripted) -> None:
+    """Support for conditional writes is probed once. An outage during the probe must not count as no support."""
     proxy, variables = scripted
     store = open_store(variables)
     faults = iter([True, False, True])
@@ -224,7 +225,7 @@ def test_a_read_may_take_longer_than_any_timeout(scripted: Scripted) -> None:
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Database]:
-    """With more random data than one part of an upload has."""
+    """A server with more random data than fits in one part of an upload."""
     with source(17) as original, original.database.running() as connection:
         connection.execute("CREATE TABLE event AS SELECT gen_random_uuid() FROM generate_series(1, 500000)")
         yield original.database
@@ -259,7 +260,7 @@ def test_a_backup_and_its_restore_outlast_an_outage_of_minutes(scripted: Scripte
     begun: set[str] = set()
 
     def is_unreachable(call: Call) -> bool:
-        """For the files, from the second request of each kind on."""
+        """Make the files unreachable from the second request of each kind on."""
         if "partNumber" not in call.query and not (call.method == "GET" and "/part_" in call.path):
             return False
         fails = call.method in begun

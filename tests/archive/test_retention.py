@@ -62,10 +62,10 @@ def test_the_window_and_the_number_are_kept(archive: Contents, count: int, hours
 
 @settings(deadline=None)
 @given(archives(), st.data())
-def test_what_stays_can_be_restored_as_before(archive: Contents, data: st.DataObject) -> None:
-    wanted = data.draw(st.sets(st.sampled_from(archive.backups), min_size=1)) if archive.backups else set()
-    left = after(archive, keep(archive, wanted))
-    for backup in (*wanted, *(backup for backup in archive.backups if backup.permanent)):
+def test_retained_backups_can_be_restored_as_before(archive: Contents, data: st.DataObject) -> None:
+    desired = data.draw(st.sets(st.sampled_from(archive.backups), min_size=1)) if archive.backups else set()
+    left = after(archive, keep(archive, desired))
+    for backup in (*desired, *(backup for backup in archive.backups if backup.permanent)):
         target = Target(lsn=backup.finish_lsn)
         if isinstance(before := choose(archive, target), Choice) and before.chain[-1] == backup:
             assert choose(left, target) == before
@@ -119,7 +119,7 @@ def test_an_old_permanent_backup_keeps_its_own_wal_only() -> None:
     assert deletion.segments == tuple(Segment(1, number) for number in range(24 * 6) if number != 24)
 
 
-def test_wal_of_an_older_timeline_goes_when_no_backup_leads_there() -> None:
+def test_wal_of_an_older_timeline_is_deleted_when_no_backup_needs_it() -> None:
     later = [full_backup(24 * day, timeline=2) for day in range(6, 11)]
     archive = contents(
         [*FULL[:5], *later], range(24 * 8), {2: range(24 * 5 + 12, 24 * 11 + 1)}, t2=f"1\t0/{(24 * 5 + 12) << 24:X}\tx"

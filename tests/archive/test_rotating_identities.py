@@ -1,4 +1,4 @@
-"""A base backup goes on while the tokens and credentials of its pod are replaced again and again."""
+"""A base backup continues while its pod's tokens and credentials are repeatedly replaced."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def original() -> Iterator[Source]:
 
 @pytest.fixture
 def pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[Identity, str, str]]:
-    """No test may reach the metadata service of a real machine, whatever it asks for."""
+    """Set up the pod's environment, so that no test can reach the metadata service of a real machine."""
     with identity(tmp_path) as (known, address, with_tls):
         host = address.removeprefix("http://")
         for name in ("GCE_METADATA_HOST", "GCE_METADATA_IP"):

@@ -1,4 +1,4 @@
-"""The proxy that other tests put in front of a store does what its script says, and nothing else."""
+"""The proxy that other tests put in front of a store follows its script exactly."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ class Pod:
 
     @property
     def settings(self) -> dict[str, str]:
-        """With which PostgreSQL asks the archiver, or does it without."""
+        """Return the PostgreSQL settings for archiving with or without the archiver."""
         location = str(open_store(self._variables))
         return {
             "archive_mode": "always",
@@ -106,7 +106,7 @@ def nothing_waits(database: Database) -> bool:
 @pytest.mark.parametrize("variables", ["folder", *STORES], indirect=True)
 @pytest.mark.parametrize("with_archivers", [True, False] if STORES else [True])
 def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str], *, with_archivers: bool) -> None:
-    """The former primary dies with three segments unsent; a restore to the end of the archive has each row."""
+    """The previous primary dies with three segments unsent. A restore to the end of the archive has every row."""
     with place(MAJOR) as first, place(MAJOR) as second, place(MAJOR) as restored, ExitStack() as archivers:
         initialise(first)
         previous, promoted, reader = (Pod(database, variables) for database in (first, second, restored))
@@ -142,9 +142,11 @@ def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str
 
 
 def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path) -> None:
-    """After a switchover and one back, PostgreSQL wants the segment in which the first timeline ended archived under
-    its old name, too. Each member has something else behind that end, so the second one to send it would be refused for
-    ever, and with it all WAL that follows."""
+    """After a switchover and back, PostgreSQL also archives the first timeline's last segment under its old name.
+
+    Each member has different bytes after the end of that timeline. The second upload would be refused forever, and
+    would block all later WAL.
+    """
     variables = {"WALG_FILE_PREFIX": str(tmp_path)}
     with place(MAJOR) as first, place(MAJOR) as second, ExitStack() as archivers:
         initialise(first)
@@ -156,7 +158,7 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
             connection.execute("CREATE TABLE event (n int)")
         clone(first, second, "-R")
         second.start(**pods[second].settings)
-        # Who streams gets the last checkpoint of a primary that stops, too.
+        # A streaming replica also receives the shutdown checkpoint of its primary.
         wait_until(lambda: streams(first))
         first.stop()
         second.program("pg_ctl", "-D", second.data, "-w", "promote")

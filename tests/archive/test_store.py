@@ -59,7 +59,7 @@ def test_of_many_creators_one_wins(store: Store) -> None:
     assert [str(winner).encode() for winner in winners] == [content(store, "contested")]
 
 
-def test_an_object_that_is_not_there(store: Store) -> None:
+def test_a_missing_object(store: Store) -> None:
     with pytest.raises(Missing):
         store.read("nothing")
     assert store.stat("nothing") is None
@@ -109,7 +109,7 @@ def test_a_folder_that_is_not_mounted_is_no_empty_archive(tmp_path: Path) -> Non
     assert not (tmp_path / "not-mounted").exists()
 
 
-def test_what_a_killed_writer_left_goes_a_day_later(tmp_path: Path) -> None:
+def test_leftovers_of_a_killed_writer_are_removed_after_a_day(tmp_path: Path) -> None:
     store = DirectoryStore(tmp_path)
     store.write("one", [b"1"])
     old, new = tmp_path / INCOMING / "old", tmp_path / INCOMING / "new"

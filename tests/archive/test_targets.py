@@ -29,7 +29,7 @@ from pgarchive.names import Segment, parse_lsn
 pytestmark = pytest.mark.cluster
 
 KINDS = ("time", "lsn", "name", "transaction")
-MOMENTS = 50 if ALL else 4
+TARGETS = 50 if ALL else 4
 BACKUPS = 3
 WRITERS = 3
 POLICY = backup.Policy(copy=Options(threads=2))
@@ -94,18 +94,18 @@ def noted() -> Iterator[tuple[Source, list[Noted]]]:
         with database.running(**original.archiving, summarize_wal="on") as connection:
             connection.execute("CREATE TABLE event (n int)")
             with load(database):
-                for number in range(MOMENTS):
-                    if number % -(-MOMENTS // BACKUPS) == 0:
+                for number in range(TARGETS):
+                    if number % -(-TARGETS // BACKUPS) == 0:
                         backup.back_up(original.archive, database.data, database.conninfo, POLICY)
                     time.sleep(random.uniform(0, 0.1))
                     found.append(note(connection, KINDS[number % len(KINDS)], number))
-            # Something has to be committed after the last moment.
+            # Recovery needs a commit after the last target.
             connection.execute("INSERT INTO event VALUES (0)")
         yield original, found
 
 
-@pytest.mark.parametrize("number", range(MOMENTS))
-def test_a_moment_under_load_comes_back_exactly(noted: tuple[Source, list[Noted]], number: int) -> None:
+@pytest.mark.parametrize("number", range(TARGETS))
+def test_a_point_in_time_under_load_is_restored_exactly(noted: tuple[Source, list[Noted]], number: int) -> None:
     original, found = noted
     expected = found[number]
     archive = original.archive
@@ -144,19 +144,19 @@ def test_a_prepared_transaction_after_the_target_is_left_out(original: Source) -
     """No other one follows; without a target the server would replay it, too."""
     with original.database.connect() as connection:
         connection.execute("INSERT INTO event VALUES (1)")
-        (moment,) = connection.execute("SELECT clock_timestamp()").fetchone() or (None,)
+        (timestamp,) = connection.execute("SELECT clock_timestamp()").fetchone() or (None,)
         connection.execute("BEGIN")
         connection.execute("DELETE FROM event")
         connection.execute("PREPARE TRANSACTION 'mistake'")
         connection.execute("COMMIT PREPARED 'mistake'")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)
-    answer = target_search.find(original.archive, archived(original, name), Target(time=moment))
+    answer = target_search.find(original.archive, archived(original, name), Target(time=timestamp))
     assert not isinstance(answer, Impossible), answer
-    assert answer[1].time == moment
+    assert answer[1].time == timestamp
 
 
-def test_a_moment_is_refused_whose_wal_is_still_on_its_way(original: Source) -> None:
-    """A full segment was stored a while after it was written. What was committed meanwhile is in the next one."""
+def test_a_target_is_refused_while_its_wal_is_not_archived(original: Source) -> None:
+    """A full segment was stored some time after it was written. Commits in between are in the next segment."""
     with original.database.connect() as connection:
         current = name = ""
         while name == current:
@@ -172,7 +172,7 @@ def test_a_moment_is_refused_whose_wal_is_still_on_its_way(original: Source) -> 
     assert not isinstance(target_search.find(original.archive, contents, answer.nearest), Impossible)
 
 
-def test_what_is_archived_during_the_restore_is_left_out(original: Source) -> None:
+def test_wal_archived_during_the_restore_is_ignored(original: Source) -> None:
     """The server was idle at the moment, no transaction marks it. The mistake follows during the restore."""
     with original.database.connect() as connection:
         connection.execute("CREATE TABLE precious AS SELECT 1 AS n")

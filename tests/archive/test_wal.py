@@ -34,7 +34,7 @@ def segment(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize(("name", "major"), ARCHIVES.items())
-def test_each_file_that_walg_archived_comes_back(name: str, major: int, tmp_path: Path) -> None:
+def test_each_file_that_walg_archived_can_be_fetched(name: str, major: int, tmp_path: Path) -> None:
     archive = walg_archive(name)
     files = list(archive.names())
     segments = [Segment.parse(file) for file in files if is_segment(file)]
@@ -54,7 +54,7 @@ def test_each_file_that_walg_archived_comes_back(name: str, major: int, tmp_path
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_a_segment_comes_back_as_it_was(method: str, variables: dict[str, str], segment: Path, tmp_path: Path) -> None:
+def test_a_fetched_segment_is_unchanged(method: str, variables: dict[str, str], segment: Path, tmp_path: Path) -> None:
     archive = open_archive({**variables, "WALG_COMPRESSION_METHOD": method})
     archive.push(segment)
     assert list(archive.names()) == [FIRST]
@@ -100,7 +100,7 @@ def test_of_two_partial_segments_the_first_one_stays(variables: dict[str, str], 
     assert (tmp_path / "back").read_bytes() == segment.read_bytes()
 
 
-def test_what_is_damaged_or_missing_is_never_put_in_place(store: Store, segment: Path, tmp_path: Path) -> None:
+def test_a_damaged_or_missing_file_is_never_put_in_place(store: Store, segment: Path, tmp_path: Path) -> None:
     archive = WalArchive(store, codec_of({}))
     archive.push(segment)
     name, target = f"{WAL_DIRECTORY}/{FIRST}.lz4", tmp_path / "RECOVERYXLOG"

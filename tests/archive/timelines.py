@@ -1,4 +1,4 @@
-"""Archives as facts, for tests of what is chosen and what is deleted. One backup a day, one segment an hour."""
+"""Archive contents for tests of choosing and deleting backups: one backup a day, one segment an hour."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def time_of(number: int) -> datetime:
 
 
 def full_backup(number: int, *, timeline: int = 1, permanent: bool = False) -> Backup:
-    """One that starts at the beginning of a segment and ends within it."""
+    """Return a backup that starts at the beginning of a segment and ends within it."""
     return _backup(BackupName(str(Segment(timeline, number))), number, None, permanent)
 
 

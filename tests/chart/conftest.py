@@ -43,17 +43,17 @@ class Helm:
         return [one for one in yaml.safe_load_all(rendered) if one]
 
     def given(self, values: dict[str, Any]) -> list[str]:
-        """Values as words of the command line."""
+        """Return the values as command-line arguments."""
         return [word for key, value in values.items() for word in ("--set-json", f"{key}={json.dumps(value)}")]
 
 
 @pytest.fixture(scope="session")
 def helm_path() -> Path:
-    """Skips where there is none, and says what to do."""
+    """Return the path of Helm. Skip the test, with a hint, if it is missing."""
     return program("helm")
 
 
 @pytest.fixture(scope="session")
 def helm(helm_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Helm:
-    """Without a cluster."""
+    """Helm without a cluster."""
     return Helm(helm_path, tmp_path_factory.mktemp("helm"))

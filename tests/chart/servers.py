@@ -29,14 +29,14 @@ POLICY = {
 
 @dataclass(frozen=True)
 class Audited:
-    """An API server with its audit log of what service accounts and the group ``payments`` did."""
+    """An API server that logs the requests of service accounts and of the group ``payments``."""
 
     server: KubeServer
     log: Path
 
     @property
     def now(self) -> int:
-        """Where the log ends, for a later ``since``."""
+        """Return the end of the log, for use as ``since``."""
         return self.log.stat().st_size
 
     def used(self, account: str, since: int = 0) -> Used:

@@ -35,7 +35,7 @@ TEAM = {"apiGroups": ["", "apps", "policy", "batch", "acid.zalan.do", "pgherd.io
 
 @dataclass(frozen=True)
 class Place:
-    """Where a console will listen, and by which address people reach it; the issuer has to know it before."""
+    """A console's listening address and public URL. The issuer must know them in advance."""
 
     address: str
     port: int
@@ -48,7 +48,7 @@ class Place:
 
     @classmethod
     def behind_tls(cls) -> Place:
-        """With :func:`tls_before` it."""
+        """Return a place behind :func:`tls_before`."""
         host = own_address()
         return cls(f"https://{host}:{free_port(host)}", free_port(host))
 
@@ -160,7 +160,7 @@ def install(helm: Helm, place: Place, issuer: IssuerServer, more: Mapping[str, A
 def running(
     container: Mapping[str, Any], place: Place, issuer: IssuerServer, at: Audited, folder: Path
 ) -> Iterator[SharedConsole]:
-    """As a kubelet would start it, but on this machine's port, and with the files of Secret and ConfigMap in place."""
+    """Run the console as a kubelet would, but on a local port, with the files of its Secret and ConfigMap in place."""
     given = {one["name"]: one.get("value", SECRET) for one in container["env"]}
     given |= {"SERVER_PORT": str(place.port), "OIDC_CA_FILE": str(issuer.authority)}
     config = at.account_kubeconfig(folder, NAMESPACE, ACCOUNT)

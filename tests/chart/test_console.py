@@ -1,6 +1,6 @@
-"""Getting into the console that several people use, and getting more there than one is entitled to.
+"""Signing in to the shared console, and attempts to exceed one's permissions there.
 
-Once before an API server that trusts the issuer, once before one that has never heard of it.
+The tests run with an API server that trusts the issuer, and with one that does not know it.
 """
 
 from __future__ import annotations
@@ -163,13 +163,13 @@ def test_no_user_opens_or_changes_the_clusters_of_others(
     origin = {"origin": console.address}
     for end in BELOW:
         assert eve.get(f"{theirs}{end}").status_code == 403, end
-    wish = yaml.safe_dump(cluster("payments", "planted"))
+    request = yaml.safe_dump(cluster("payments", "planted"))
     forms = {
         f"{theirs}/plan": {"manifest": yaml.safe_dump(cluster("payments")), "apply": "1"},
         f"{theirs}/delete": {"name": "payments/payments-db"},
         f"{theirs}/access": {"role": "postgres"},
         f"{theirs}/switchover": {"apply": "1"},
-        "/new": {"manifest": wish, "apply": "1"},
+        "/new": {"manifest": request, "apply": "1"},
     }
     for path, form in forms.items():
         assert eve.post(path, data=form, headers=origin).status_code in (403, 422), path
@@ -223,7 +223,7 @@ def test_an_arrival_that_this_browser_did_not_begin(console: SharedConsole) -> N
     assert (answer.status_code, "pgherd-session" in answer.cookies) == (400, False)
 
 
-def test_where_one_comes_back_to_is_always_this_console(console: SharedConsole) -> None:
+def test_sign_in_always_redirects_back_to_this_console(console: SharedConsole) -> None:
     browser = console.signed_in("ann")
     browser.cookies.delete("pgherd-session")
     answer = browser.get(f"{console.address}//evil.example/")
@@ -247,14 +247,14 @@ def test_markup_in_names_and_messages_is_text(at: Audited, console: SharedConsol
         assert f"Signed in as {html.escape(MARKUP)}" in page.text, below
 
 
-def test_who_has_no_rights_is_told_so(console: SharedConsole) -> None:
+def test_a_user_without_permissions_gets_an_explanation(console: SharedConsole) -> None:
     page = console.signed_in("guest").get("/", follow_redirects=True)
     assert "payments-db" not in page.text
     assert "the right to list postgresqls" in page.text or "knows none of your groups (visitors)" in page.text
 
 
-def test_the_console_itself_only_looks(trusts: bool, at: Audited, ann: httpx2.Client) -> None:
-    """And the API server knows for whom it did more."""
+def test_the_console_itself_only_reads(trusts: bool, at: Audited, ann: httpx2.Client) -> None:
+    """The API server also records the user on whose behalf it acted."""
     forecast = ann.get("/clusters/payments/payments-db/configuration?all=1").text
     assert "docker.io/pgherd/postgres" in forecast, "made with the operator's configuration, which she may not read"
     assert ann.get("/operator/options").status_code == 403
@@ -373,7 +373,7 @@ def test_programs_of_the_references_ui_work_with_a_token(at: Audited, console: S
 def test_a_read_only_console_changes_nothing_and_renews_sign_ins(
     container: dict[str, Any], at: Audited, places: tuple[Place, Place], people: IssuerServer, tmp_path: Path
 ) -> None:
-    """Its tokens last for 20 s, so each request needs another one."""
+    """The client's tokens last 20 s, so each request needs a new one."""
     place = places[1]
     changed = {"READ_ONLY_MODE": "true", "OIDC_CLIENT_ID": "hasty", "APP_URL": place.address}
     environment = [
@@ -412,7 +412,7 @@ def test_nothing_secret_is_in_the_log(console: SharedConsole, ann: httpx2.Client
 
 
 def test_a_viewer_of_two_namespaces_of_forty(at: Audited, console: SharedConsole) -> None:
-    """In a real browser: what she may not do is there, disabled, and says which right is missing."""
+    """In a real browser, a forbidden action is shown disabled, with the missing permission."""
     for number in range(38):
         team = f"team-{number}"
         at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": team}})

@@ -1,5 +1,6 @@
-"""`pgherd helm-values`: each documented value of the reference's chart means the same in ours, or it is said that it
-cannot (spec deployment 2.1)."""
+"""`pgherd helm-values` converts each documented value of the Zalando chart, or reports that it cannot (spec
+deployment 2.1).
+"""
 
 from __future__ import annotations
 
@@ -151,13 +152,13 @@ def test_every_other_value(key: str) -> None:
         ({"configTarget": "ConfigMap", "configPostgresPodResources": {"min_cpu_limit": "1"}}, "ConfigMap"),
     ],
 )
-def test_what_is_lost_is_said(old: dict[str, Any], said: str) -> None:
+def test_lost_values_are_reported(old: dict[str, Any], said: str) -> None:
     _, remarks = convert(old)
     assert any(said in remark for remark in remarks)
 
 
 def test_the_notation_of_a_configmap_is_converted() -> None:
-    """Its chart took both, and our chart takes types only."""
+    """The Zalando chart accepted both forms. Ours accepts only typed values."""
     typed: dict[str, Any] = {**OLD_VALUES["many"], "configGeneral": {"workers": 6, "enable_shm_volume": False}}
     typed["configTimeouts"] = {"pod_deletion_wait_timeout": "7m"}
     texts = {group: {key: text(value) for key, value in values.items()} for group, values in typed.items()}
@@ -192,7 +193,7 @@ def test_the_watched_namespace_of_the_environment_wins() -> None:
     assert "extraEnvs" not in values
 
 
-def test_what_our_chart_decides_is_known() -> None:
+def test_the_values_that_our_chart_decides_are_known() -> None:
     shipped = yaml.safe_load((CHART / "values.yaml").read_text())["configuration"]
     paths = {
         f"{key}.{inner}" if isinstance(value, dict) else key
@@ -274,7 +275,7 @@ def test_the_operator_is_configured_as_before(helm: Helm, tmp_path: Path, name: 
     }
 
 
-def test_names_that_the_former_chart_made_by_templates(helm: Helm, tmp_path: Path) -> None:
+def test_names_that_the_zalando_chart_built_from_templates(helm: Helm, tmp_path: Path) -> None:
     """The account of running pods was called RELEASE-pod where its name was empty. Their rights stay a ClusterRole."""
     old = {"podServiceAccount": {"name": ""}, "configKubernetes": {"watched_namespace": "{{ .Release.Namespace }}"}}
     new = tmp_path / "new.yaml"

@@ -27,7 +27,7 @@ CLUSTERS = "/apis/acid.zalan.do/v1/namespaces/default/postgresqls"
 
 @dataclass(frozen=True)
 class Script:
-    """``hack/install.py`` with nothing on its path but what is given."""
+    """``hack/install.py`` with only the given programs on its PATH."""
 
     at: Audited
     programs: Path
@@ -60,7 +60,7 @@ def at(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Audited]:
 
 @pytest.fixture
 def script(at: Audited, kubectl_path: Path, tmp_path: Path) -> Iterator[Script]:
-    """Uninstalled in the end; the cluster and what pods stand on stay for the next test, as they do for a person."""
+    """Uninstalls at the end. As for a user, the cluster and the objects that pods need remain."""
     programs = tmp_path / "programs"
     programs.mkdir()
     one = Script(at, programs, tmp_path)
@@ -76,7 +76,7 @@ def a_cluster(script: Script) -> None:
 
 
 def edit(script: Script, image: str) -> None:
-    """As ``kubectl edit`` does it."""
+    """Edit like ``kubectl edit``."""
     body = {"data": {"docker_image": image}}
     kind = "application/merge-patch+json"
     answer = script.at.server.call("PATCH", f"{SETTINGS}?fieldManager=kubectl-edit", body, Content_Type=kind)
@@ -110,7 +110,7 @@ def test_without_helm(script: Script) -> None:
 
 
 def another_operator(script: Script, name: str, replicas: int, controller: str = "") -> None:
-    """As the reference's chart makes it."""
+    """Create an operator as the Zalando chart does."""
     labels = {"app.kubernetes.io/name": "postgres-operator"}
     env = [{"name": "CONTROLLER_ID", "value": controller}] if controller else []
     container = {"name": "operator", "image": "operator:1", "env": env}
@@ -159,7 +159,7 @@ def test_with_helm(script: Script, helm_path: Path, others: None) -> None:
 
 
 @pytest.mark.long
-def test_what_was_applied_is_not_given_to_helm(script: Script, helm_path: Path) -> None:
+def test_an_applied_installation_is_not_handed_to_helm(script: Script, helm_path: Path) -> None:
     script("install")
     script.offer("helm", helm_path)
     _, said = script("install")

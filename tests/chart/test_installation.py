@@ -98,7 +98,7 @@ def at(tmp_path_factory: pytest.TempPathFactory, helm_path: Path) -> Iterator[Au
 
 @pytest.fixture
 def helm(at: Audited, helm_path: Path, tmp_path: Path) -> Iterator[Helm]:
-    """With the cluster; nothing is left of a release and its namespaces' objects."""
+    """Helm with the cluster. The release and the objects in its namespaces are removed afterwards."""
     one = Helm(helm_path, tmp_path, at.server.kubeconfig)
     yield one
     for release in json.loads(one("list", "-n", NAMESPACE, "-o", "json")):
@@ -186,13 +186,13 @@ def test_install_upgrade_roll_back_uninstall(at: Audited, helm: Helm, tmp_path: 
     assert NAME not in roles
     assert f"{NAME}-pod" in names(at, "/apis/scheduling.k8s.io/v1/priorityclasses")
 
-    install(helm, {})  # once more, over what was kept
+    install(helm, {})  # again, over the kept objects
     assert deployment(at)["spec"]["replicas"] == 2
 
 
 @pytest.mark.long
 def test_definitions_that_another_version_wrote_are_left_on_request(at: Audited, helm: Helm) -> None:
-    """Helm 4 applies them at an installation although they are there, and refuses over what the operator changed."""
+    """Helm 4 applies them at installation even if they exist, and reports conflicts with the operator's changes."""
     install(helm, {})
     helm("uninstall", "demo", "-n", NAMESPACE)
     written = operator_configuration_crd()
@@ -224,7 +224,7 @@ SAME_EFFECT = {
     "teams_api.team_admin_role": "only with admin roles",
     "scalyr.*": "only with its key",
 }
-"""Options whose defaults differ between the two forms, and why that changes nothing for what the chart ships."""
+"""Options whose defaults differ between the two forms, and why this does not affect the chart's defaults."""
 
 
 @pytest.mark.long
@@ -294,7 +294,7 @@ def conditions(at: Audited, namespace: str) -> str:
 
 
 def take_finalizers_away(at: Audited) -> None:
-    """From all clusters: the CRD waits for each."""
+    """Remove the finalizers of all clusters, because deleting the CRD waits for each."""
     for one in at.server.call("GET", "/apis/acid.zalan.do/v1/postgresqls").body["items"]:
         path = f"{POSTGRESQLS.format(one['metadata']['namespace'])}/{one['metadata']['name']}"
         kind = "application/merge-patch+json"
@@ -317,7 +317,7 @@ def live_and_die(at: Audited, namespace: str, more: dict[str, Any]) -> None:
         jobs = f"/apis/batch/v1/namespaces/{namespace}/cronjobs"
         eventually(lambda: names(at, jobs) == {"logical-backup-acid-minimal-cluster"}, "the backup job")
     at.server.call("DELETE", cluster)
-    # The role binding and its account stay: other clusters of the namespace stand on them.
+    # The role binding and its account remain, because other clusters in the namespace need them.
     gone = [path for path in CHILDREN if "serviceaccounts" not in path and "rolebindings" not in path]
 
     def all_gone() -> bool:
@@ -361,7 +361,7 @@ def test_roles_alone_are_enough(at: Audited, helm: Helm, tmp_path: Path) -> None
 
 
 @pytest.mark.long
-def test_registration_without_the_right_is_said_and_no_obstacle(at: Audited, helm: Helm, tmp_path: Path) -> None:
+def test_registration_without_permission_is_logged_and_not_fatal(at: Audited, helm: Helm, tmp_path: Path) -> None:
     """A configuration that was taken over asks for it, and the operator has Roles only."""
     for namespace in ("four",):
         at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})

@@ -23,7 +23,7 @@ def test_generated_files_are_up_to_date(helm_path: Path) -> None:
 
 
 def test_plain_manifests_allow_both_places_of_patroni_s_state() -> None:
-    """Whoever edits their ConfigMap does not edit the roles: kubernetes_use_configmaps may be either."""
+    """Editing the ConfigMap does not change the roles, so they must allow both values of kubernetes_use_configmaps."""
     objects = yaml.safe_load_all((ROOT / "manifests/operator.yaml").read_text())
     rights = granted(rule for one in objects for rule in one.get("rules", ()))
     assert {Right("", "endpoints", verb) for verb in ("create", "get", "patch")} <= rights

@@ -43,14 +43,14 @@ CONFIGURATION = f"/apis/acid.zalan.do/v1/namespaces/{OPERATORS}/operatorconfigur
 STATEFULSET = f"/apis/apps/v1/namespaces/{CLUSTERS}/statefulsets/{NAME}"
 
 
-def former_configuration() -> dict[str, Any]:
+def zalando_configuration() -> dict[str, Any]:
     merged = {group: {**DEFAULTS[group], **OLD_VALUES.get(group, {})} for group in DEFAULTS}
     sections = {SECTIONS[group]: values for group, values in merged.items() if SECTIONS[group]}
     return {**merged["configGeneral"], **sections}
 
 
-def former_chart(folder: Path) -> Path:
-    """Operator and configuration, with the names and labels that the reference's chart gives them."""
+def zalando_chart(folder: Path) -> Path:
+    """Create the operator and its configuration with the names and labels of the Zalando chart."""
     labels = {"app.kubernetes.io/name": RELEASE, "app.kubernetes.io/instance": RELEASE}
     pod = {
         "serviceAccountName": RELEASE,
@@ -68,7 +68,7 @@ def former_chart(folder: Path) -> Path:
             {"roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": RELEASE}, "subjects": [account]},
         ),
         ("scheduling.k8s.io/v1", "PriorityClass", f"{RELEASE}-pod", {"value": 1000000}),
-        ("acid.zalan.do/v1", "OperatorConfiguration", RELEASE, {"configuration": former_configuration()}),
+        ("acid.zalan.do/v1", "OperatorConfiguration", RELEASE, {"configuration": zalando_configuration()}),
         ("v1", "Service", RELEASE, {"spec": {"ports": [{"port": 8080}], "selector": labels}}),
         (
             "apps/v1",
@@ -99,7 +99,7 @@ def in_place_of(thing: Any, old: str, new: str) -> Any:
 
 
 def cluster_of_the_reference(at: Audited) -> None:
-    """The resource, its children under the reference's field manager, and the pods of its StatefulSet."""
+    """Create the resource, its children under the Zalando field manager, and the pods of its StatefulSet."""
     at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": CLUSTERS}})
     resource = load("a", "input.yaml")
     uid = resource["metadata"].pop("uid")
@@ -153,11 +153,11 @@ def test_there_and_back(at: Audited, helm_path: Path, kubectl_path: Path, tmp_pa
 
     old = tmp_path / "old-values.yaml"
     old.write_text(yaml.safe_dump(OLD_VALUES))
-    chart = former_chart(tmp_path / "former")
+    chart = zalando_chart(tmp_path / "former")
     helm("install", RELEASE, str(chart), "-n", OPERATORS, "--create-namespace", "-f", str(old))
     cluster_of_the_reference(at)
     before = pods(at)
-    former = at.server.call("GET", CONFIGURATION).body["configuration"]
+    previous = at.server.call("GET", CONFIGURATION).body["configuration"]
 
     # There.
     values = tmp_path / "new-values.yaml"
@@ -179,20 +179,20 @@ def test_there_and_back(at: Audited, helm_path: Path, kubectl_path: Path, tmp_pa
     refused = at.used(f"{OPERATORS}:{RELEASE}").refusals
     assert not refused
 
-    # And back.
+    # Migrate back.
     kubectl("scale", "deployment", RELEASE, "--replicas=0")
     helm("rollback", RELEASE, "1", "-n", OPERATORS)
     deployment = at.server.call("GET", DEPLOYMENT).body
     assert deployment["spec"]["replicas"] == 1
     (container,) = deployment["spec"]["template"]["spec"]["containers"]
     assert container["image"].startswith("ghcr.io/zalando/")
-    assert at.server.call("GET", CONFIGURATION).body["configuration"] == former
+    assert at.server.call("GET", CONFIGURATION).body["configuration"] == previous
     assert at.server.call("GET", f"/apis/{RBAC}/v1/clusterroles/postgres-pod").code == 200
     assert at.server.call("GET", f"/apis/policy/v1/namespaces/{OPERATORS}/poddisruptionbudgets").body["items"] == []
     assert pods(at) == before
 
 
-FORMER_CONFIG_MAP = {
+ZALANDO_CONFIG_MAP = {
     "watched_namespace": "plain",
     "kubernetes_use_configmaps": "false",
     "enable_spilo_wal_path_compat": "true",
@@ -205,7 +205,7 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
     """A ConfigMap and a ClusterRole that belong to no release. The Zalando operator is scaled to zero."""
     helm = Helm(helm_path, tmp_path, at.server.kubeconfig)
     at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": "plain"}})
-    settings = {"metadata": {"name": RELEASE}, "data": FORMER_CONFIG_MAP}
+    settings = {"metadata": {"name": RELEASE}, "data": ZALANDO_CONFIG_MAP}
     at.server.call("POST", "/api/v1/namespaces/plain/configmaps", settings)
     role = f"/apis/{RBAC}/v1/clusterroles"
     at.server.call("DELETE", f"{role}/postgres-pod")
@@ -220,9 +220,9 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
         at.server.call(
             "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", yaml.safe_load(crd.read_text())
         )
-    former, new = tmp_path / "former.yaml", tmp_path / "settings.yaml"
-    former.write_text(yaml.safe_dump({"kind": "ConfigMap", **settings}))
-    converted = CliRunner().invoke(app, ["config", "convert", "--config", str(former), "--to", "crd", "--anyway"])
+    previous, new = tmp_path / "former.yaml", tmp_path / "settings.yaml"
+    previous.write_text(yaml.safe_dump({"kind": "ConfigMap", **settings}))
+    converted = CliRunner().invoke(app, ["config", "convert", "--config", str(previous), "--to", "crd", "--anyway"])
     assert converted.exit_code == 0, converted.output
     new.write_text(converted.stdout[converted.stdout.index("configuration:") :])
     words = ["--set", f"existingConfiguration={RELEASE}", "--set", "configTarget=ConfigMap"]
@@ -242,7 +242,7 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
     with operator(container, "plain", config, log):
         eventually(lambda: "is the leader" in log.read_text(), "the operator leads")
     settings = at.server.call("GET", f"/api/v1/namespaces/plain/configmaps/{RELEASE}").body
-    assert settings["data"] == FORMER_CONFIG_MAP
+    assert settings["data"] == ZALANDO_CONFIG_MAP
     assert not at.used("plain:pgherd").refusals
     helm("uninstall", "pgherd", "-n", "plain")
     assert at.server.call("GET", f"{role}/postgres-pod").code == 200

@@ -1,4 +1,4 @@
-"""How the audit of rights judges (rights.py): on lines as kube-apiserver writes them."""
+"""The permission audit (rights.py), tested on log lines in kube-apiserver's format."""
 
 from __future__ import annotations
 
@@ -72,8 +72,8 @@ def test_granted_and_never_used(tmp_path: Path) -> None:
     assert done.idle(granted(RULES)) == ["get leases.coordination.k8s.io pgherd", "get pods/exec"]
 
 
-def test_what_one_request_asks_for_beside_its_verb(tmp_path: Path) -> None:
-    """An apply that makes an object needs create as well; a role binding needs bind on its role."""
+def test_additional_permissions_that_one_request_needs(tmp_path: Path) -> None:
+    """An apply that creates an object also needs create. A role binding needs bind on its role."""
     rbac = "rbac.authorization.k8s.io"
     lines = [
         line("patch", "services", name="made", code=201),
@@ -136,7 +136,7 @@ def test_a_platform_fails_at_its_end(account: Account, tmp_path: Path, monkeypat
     log(tmp_path, *good, line("list", "secrets", code=403, message=f'User "{USER}" cannot list resource "secrets"'))
     with pytest.raises(AssertionError, match="refused to the operator"):
         account.check()
-    # By a server that has just started, once.
+    # Refused once, by a server that has just started.
     log(tmp_path, *good, line("list", "pods", code=403, message=f'User "{USER}" cannot list resource "pods"'))
     account.check()
     soft = 'User "system:serviceaccount:pgherd:postgres-pod" cannot get resource "endpoints"'

@@ -1,4 +1,4 @@
-"""The chart: what it becomes is legal in every supported Kubernetes, and a value that is not known is refused."""
+"""The chart's output is valid in every supported Kubernetes, and unknown values are refused."""
 
 from __future__ import annotations
 
@@ -138,7 +138,7 @@ def test_strict_schema_of_every_version(helm: Helm, variant: str) -> None:
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_every_name_is_unique_and_every_namespace_is_said(helm: Helm, variant: str) -> None:
+def test_every_name_is_unique_and_every_namespace_is_explicit(helm: Helm, variant: str) -> None:
     objects = helm.objects(VARIANTS[variant])
     names = [(one["kind"], one["metadata"].get("namespace"), one["metadata"]["name"]) for one in objects]
     assert len(set(names)) == len(names)
@@ -226,7 +226,7 @@ def test_both_forms_say_the_same(helm: Helm) -> None:
     ],
     ids=["sidecars", "roles"],
 )
-def test_what_a_config_map_cannot_say_is_refused(helm: Helm, value: dict[str, Any]) -> None:
+def test_values_that_a_config_map_cannot_express_are_refused(helm: Helm, value: dict[str, Any]) -> None:
     given = helm.given(value | {"configTarget": "ConfigMap"})
     said = helm("template", "demo", str(CHART), *given, fails=True)
     assert "To fix: configTarget: OperatorConfigurationCRD" in said
@@ -259,7 +259,7 @@ def test_the_webhook_brings_its_rights_only_when_enabled(helm: Helm) -> None:
     assert about({"webhook.enabled": True}) == ["ClusterRole"]
 
 
-def test_what_database_pods_stand_on_is_kept(helm: Helm) -> None:
+def test_objects_that_database_pods_need_are_kept(helm: Helm) -> None:
     for values in ({}, {WATCHED: "one"}):
         objects = helm.objects(values)
         kept = {
@@ -305,8 +305,8 @@ def test_the_operator_is_restricted(helm: Helm) -> None:
     assert container["image"] == f"docker.io/pgherd/operator:{version()}"
 
 
-def test_the_console_may_only_look(helm: Helm) -> None:
-    """And it takes nothing of the operator's: not its name, not its pods."""
+def test_the_console_may_only_read(helm: Helm) -> None:
+    """It also shares neither its name nor its pods with the operator."""
 
     def rights(values: dict[str, Any]) -> set[Any]:
         return {right for one in helm.objects(values) for right in granted(one.get("rules", ()))}
@@ -385,7 +385,7 @@ def test_the_documented_policies_let_the_operator_in(helm: Helm) -> None:
     assert operator.items() <= labels.items()
 
 
-def test_monitoring_only_where_wanted(helm: Helm) -> None:
+def test_monitoring_only_if_enabled(helm: Helm) -> None:
     assert "ServiceMonitor" not in kinds(helm.objects({}))
     monitor = one_of(helm.objects({"serviceMonitor.enabled": True}), "ServiceMonitor")
     (endpoint,) = monitor["spec"]["endpoints"]

@@ -46,10 +46,10 @@ def test_a_wrong_value_is_named_with_line_path_and_fix(old: str, new: str, line:
     assert old in EXAMPLE
     ((found, fault),) = faults(EXAMPLE.replace(old, new))
     assert (found, fault.path, fault.value) == (line, path, value)
-    assert fault.cure
+    assert fault.fix
 
 
-def test_what_is_missing_is_named_where_it_belongs() -> None:
+def test_a_missing_field_is_reported_at_its_parent() -> None:
     ((line, fault),) = faults(EXAMPLE.replace("  volume:\n    size: 1Gi\n", ""))
     assert (line, fault.path, fault.problem) == (6, "spec.volume", "is required")
 
@@ -57,14 +57,14 @@ def test_what_is_missing_is_named_where_it_belongs() -> None:
 def test_a_key_that_does_not_exist_is_a_warning_with_the_nearest_one() -> None:
     (document,) = documents(EXAMPLE.replace("numberOfInstances", "numberOfInstance"), "file")
     (fault,) = check(document).remarks
-    assert (fault.path, fault.cure) == ("spec.numberOfInstance", "did you mean numberOfInstances?")
+    assert (fault.path, fault.fix) == ("spec.numberOfInstance", "did you mean numberOfInstances?")
 
 
 def test_a_section_that_is_emptied_is_left_out() -> None:
     """An API server would make null of it, and refuse that. One that was empty before has a meaning: ``emptyDir``."""
-    former = {"spec": {"parameters": {"work_mem": "7MB"}, "volume": {"emptyDir": {}}, "env": [{"a": {"b": 1}}]}}
-    wished = {"spec": {"parameters": {}, "volume": {"emptyDir": {}}, "env": [{"a": {}}], "new": {}}}
-    assert without_emptied(wished, former) == {
+    previous = {"spec": {"parameters": {"work_mem": "7MB"}, "volume": {"emptyDir": {}}, "env": [{"a": {"b": 1}}]}}
+    requested = {"spec": {"parameters": {}, "volume": {"emptyDir": {}}, "env": [{"a": {}}], "new": {}}}
+    assert without_emptied(requested, previous) == {
         "spec": {"volume": {"emptyDir": {}}, "env": [{"a": {}}], "new": {}},
     }
 
@@ -73,21 +73,21 @@ async def test_created_then_unchanged_then_configured(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "a.yaml"
-    for text, wanted in (
+    for text, desired in (
         (EXAMPLE, "created"),
         (EXAMPLE, "unchanged"),
         (EXAMPLE.replace("numberOfInstances: 2", "numberOfInstances: 3"), "configured"),
     ):
         file.write_text(text)
         await apply(server.invocation, [str(file)], ApplyOptions())
-        assert capsys.readouterr().out == f"postgresqls.acid.zalan.do/acid-minimal-cluster {wanted}\n"
+        assert capsys.readouterr().out == f"postgresqls.acid.zalan.do/acid-minimal-cluster {desired}\n"
     live = await server.kube.get(POSTGRESQLS.whole().at("default", "acid-minimal-cluster"))
     assert live["spec"]["numberOfInstances"] == 3
     assert {entry["manager"] for entry in live["metadata"]["managedFields"]} == {"pgherd-cli"}
 
 
 async def test_a_saved_cluster_can_be_applied_after_its_deletion(server: Server, tmp_path: Path) -> None:
-    """As ``kubectl get -o yaml`` and ``pgherd get -o yaml`` print it: one object, or a List."""
+    """``kubectl get -o yaml`` and ``pgherd get -o yaml`` print one object or a List."""
     file = tmp_path / "a.yaml"
     file.write_text(f"{EXAMPLE}---\n{EXAMPLE.replace('acid-minimal-cluster', 'acid-b')}")
     await apply(server.invocation, [str(file)], ApplyOptions())
@@ -136,14 +136,14 @@ async def test_nothing_is_sent_of_a_file_with_a_fault(
     assert await server.kube.list(POSTGRESQLS) == []
 
 
-async def test_what_the_server_refuses_is_told_in_its_words(server: Server, tmp_path: Path) -> None:
+async def test_a_refusal_shows_the_servers_message(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE.replace('"18"', '"9"'))
     with pytest.raises(PgherdError, match=r"refused.*spec\.postgresql\.version"):
         await apply(server.invocation, [str(file)], ApplyOptions(anyway=True))
 
 
-async def test_fields_of_others_are_not_taken_without_a_word(server: Server, tmp_path: Path) -> None:
+async def test_fields_of_other_managers_are_not_taken_silently(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE)
     await apply(server.invocation, [str(file)], ApplyOptions())
@@ -162,7 +162,7 @@ async def test_a_dry_run_changes_nothing(server: Server, tmp_path: Path) -> None
     assert await server.kube.list(POSTGRESQLS) == []
 
 
-async def test_files_that_hold_nothing_or_are_not_there(server: Server, tmp_path: Path) -> None:
+async def test_empty_and_missing_files(server: Server, tmp_path: Path) -> None:
     empty = tmp_path / "empty.yaml"
     empty.write_text("# nothing\n")
     with pytest.raises(PgherdError, match="contains no object"):
@@ -176,7 +176,7 @@ async def test_files_that_hold_nothing_or_are_not_there(server: Server, tmp_path
 
 
 async def test_a_change_without_a_preview_needs_confirmation_on_a_terminal(server: Server, tmp_path: Path) -> None:
-    """With several operators nothing can be, and each change would be sent without a question."""
+    """With several operators no forecast is possible, and each change would be sent without confirmation."""
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE)
     await apply(server.invocation, [str(file)], ApplyOptions())

@@ -25,7 +25,7 @@ def test_the_local_cluster_is_used_from_up_to_reset(home: Path) -> None:
     assert Invocation(context="localkube").chosen == home / "kubeconfig"
 
 
-def test_a_persons_word_wins(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_explicit_choice_wins(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (home / "kubeconfig").write_text("")
     assert Invocation(kubeconfig=Path("/other")).chosen == Path("/other")
     assert Invocation(context="production").chosen is None
@@ -43,15 +43,15 @@ def test_the_home_follows_the_xdg_rules(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_roots_home_is_where_others_may_enter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """But for data that are in its own folder by now."""
+    """The exception is data that is already in its own folder."""
     for variable in ("PGHERD_HOME", "XDG_DATA_HOME"):
         monkeypatch.delenv(variable, raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setattr("os.getuid", lambda: 0)
     assert default_home() == Path("/var/lib/pgherd")
-    former = Home(tmp_path / ".local/share/pgherd")
-    former.prepare(former.choose(None))
-    assert default_home() == former.directory
+    previous = Home(tmp_path / ".local/share/pgherd")
+    previous.prepare(previous.choose(None))
+    assert default_home() == previous.directory
 
 
 def test_a_home_keeps_its_addresses(tmp_path: Path) -> None:

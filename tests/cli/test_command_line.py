@@ -74,7 +74,7 @@ def test_the_list_of_commands_is_complete() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "wanted"),
+    ("words", "desired"),
     [
         ("get -n team -o json", "-n team get -o json"),
         ("status a --namespace=b --kubeconfig c", "--namespace=b --kubeconfig c status a"),
@@ -82,8 +82,8 @@ def test_the_list_of_commands_is_complete() -> None:
         ("get -n", "-n get"),
     ],
 )
-def test_global_options_may_stand_anywhere(words: str, wanted: str) -> None:
-    assert hoisted(words.split()) == wanted.split()
+def test_global_options_may_appear_anywhere(words: str, desired: str) -> None:
+    assert hoisted(words.split()) == desired.split()
 
 
 @pytest.mark.parametrize(
@@ -151,7 +151,7 @@ def test_psql_refuses_what_it_does_not_know(tmp_path: Path) -> None:
     ],
 )
 def test_a_member_is_named_once(words: str, said: str) -> None:
-    """As an argument or as an option, the same for all commands about members."""
+    """All commands about members accept it as an argument or as an option."""
     result = CliRunner().invoke(app, words.split())
     assert result.exit_code == 2
     assert said in result.output
@@ -167,7 +167,7 @@ def test_a_member_is_named_once(words: str, said: str) -> None:
         "upgrade --all --confirm --yes",
     ],
 )
-def test_who_only_wants_to_know_changes_nothing(words: str) -> None:
+def test_read_only_commands_change_nothing(words: str) -> None:
     """A command without a preview rejects --dry-run."""
     result = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
     assert result.exit_code == 2, result.output

@@ -15,7 +15,7 @@ from pgherd.kube.resources import POSTGRESQLS
 
 
 async def complete(server: Server, program: str, *words: str) -> list[str]:
-    """The candidates, and the number that says whether names of files fit."""
+    """Return the candidates, and the directive that says whether file names apply."""
     path = shutil.which(program, path=str(Path(sys.executable).parent))
     assert path is not None
     ended: Ended = await run(path, *words, environment={**os.environ, "KUBECONFIG": str(server.kubeconfig)})
@@ -30,7 +30,7 @@ async def demo(server: Server) -> Server:
     return server
 
 
-async def test_what_kubectl_gets(demo: Server) -> None:
+async def test_completions_for_kubectl(demo: Server) -> None:
     assert await complete(demo, "kubectl_complete-pgherd", "status", "") == ["acid-minimal-cluster", ":4"]
     assert await complete(demo, "kubectl_complete-pgherd", "status", "-n", "other", "") == [":0"]
     assert await complete(demo, "kubectl_complete-pgherd", "apply", "-f", "") == [":0"]

@@ -15,7 +15,7 @@ POD = PODS.at("default", "acid-a-0")
 
 
 async def test_pods_outlive_the_statefulset(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
-    """Without a finalizer the cluster is gone at once, and then the StatefulSet; the database still runs."""
+    """Without a finalizer, the cluster and then the StatefulSet are removed while the database still runs."""
     labels = {"cluster-name": "acid-a"}
     metadata = {"name": POD.name, "namespace": POD.namespace, "labels": labels}
     await server.kube.create(PODS, {"metadata": metadata, "spec": {"containers": [{"name": "postgres", "image": "a"}]}})

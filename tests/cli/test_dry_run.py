@@ -1,4 +1,4 @@
-"""``--dry-run`` changes nothing, whatever else is asked for, and also with ``--yes``."""
+"""``--dry-run`` changes nothing with any other options, including ``--yes``."""
 
 from __future__ import annotations
 

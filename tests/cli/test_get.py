@@ -39,8 +39,8 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     await server.kube.patch(POSTGRESQLS.at("default", "acid-minimal-cluster"), {"status": status}, subresource="status")
     done = await server.pgherd("get")
     header, row = done.out.splitlines()
-    wanted = ["NAME", "TEAM", "VERSION", "PODS", "VOLUME", "CPU-REQUEST", "MEMORY-REQUEST", "AGE", "STATUS"]
-    assert header.split() == wanted
+    desired = ["NAME", "TEAM", "VERSION", "PODS", "VOLUME", "CPU-REQUEST", "MEMORY-REQUEST", "AGE", "STATUS"]
+    assert header.split() == desired
     cells = row.split()
     assert cells[:5] == ["acid-minimal-cluster", "acid", "18", "2", "1Gi"]
     assert cells[-1] == "Running"

@@ -26,7 +26,7 @@ async def clusters(server: Server) -> None:
 
 
 async def begun(server: Server, said: asyncio.StreamReader, words: str) -> bytes:
-    """Wait until there is something to interrupt; what the command has said until then."""
+    """Wait until there is something to interrupt, and return the output so far."""
     if words.startswith("restart"):
         return await said.readuntil(b" created\n")
     while "standby" not in (await server.kube.get(POSTGRESQLS.whole().at("default", "acid-a")))["spec"]:  # noqa: ASYNC110
@@ -41,7 +41,7 @@ async def begun(server: Server, said: asyncio.StreamReader, words: str) -> bytes
         ("switchover acid-a --to-cluster acid-b", "To fix: pgherd switchover acid-a --to-cluster acid-b -n default"),
     ],
 )
-async def test_what_goes_on_or_is_half_done_is_said(server: Server, words: str, said: str) -> None:
+async def test_running_and_partly_done_work_is_reported(server: Server, words: str, said: str) -> None:
     await clusters(server)
     environment = {**os.environ, "PGHERD_HOME": str(server.home), "KUBECONFIG": str(server.kubeconfig)}
     command = [sys.executable, "-m", "pgherd.cli", *words.split(), "--yes"]

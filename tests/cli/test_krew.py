@@ -1,4 +1,4 @@
-"""``kubectl pgherd`` as the real krew installs it, from what ``make krew`` writes."""
+"""``kubectl pgherd`` installed by the real krew from the output of ``make krew``."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
 
 
 async def test_krew_accepts_the_manifest_and_what_it_names(release: Release) -> None:
-    """The check of krew's index: it downloads the archive, installs it and looks for the license."""
+    """The check of krew's index downloads the archive, installs it and requires a license."""
     environment = {**os.environ, "PATH": release.programs}
     done = await run("validate-krew-manifest", "-manifest", str(release.manifest), environment=environment)
     assert done.code == 0, done.err

@@ -1,5 +1,4 @@
-"""``kubectl pg``: the verbs of the former plugin do what scripts expect, and refuse what it refused (spec deployment
-3)."""
+"""``kubectl pg``: the Zalando plugin's verbs do what scripts expect, and refuse what it refused (spec deployment 3)."""
 
 from __future__ import annotations
 
@@ -40,7 +39,7 @@ async def test_roles_databases_and_volumes(demo: Server) -> None:
     }
 
 
-async def test_what_is_refused(demo: Server) -> None:
+async def test_refused_commands(demo: Server) -> None:
     here = demo.invocation
     for refused, message in (
         (add_user(here, NAME, "app", "root"), "ROOT: no such privilege"),

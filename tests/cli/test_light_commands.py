@@ -34,7 +34,7 @@ async def test_an_explanation_needs_no_models() -> None:
 
 
 async def run(words: list[str], **variables: str) -> tuple[str, set[str]]:
-    """What a command prints, and the modules that it imports."""
+    """Return a command's output and the modules that it imports."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-X", "importtime", "-m", "pgherd.cli", *words),
         stdout=asyncio.subprocess.PIPE,

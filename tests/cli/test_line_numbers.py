@@ -34,14 +34,14 @@ def test_every_path_has_its_line() -> None:
     assert second.line("kind") == 15
 
 
-def test_what_is_not_there_has_the_line_of_what_it_would_be_in() -> None:
+def test_a_missing_key_gets_the_line_of_its_parent() -> None:
     first, _ = documents(TEXT, "file")
     assert first.line("spec.sidecars[1].image") == 11
     assert first.line("spec.volume.size") == 5
     assert first.line("status") == 2
 
 
-def test_a_key_that_stands_twice_is_a_fault() -> None:
+def test_a_duplicate_key_is_a_fault() -> None:
     (only,) = documents("a: 1\nb:\n  c: 1\n  c: 2\n", "file")
     (fault,) = only.repeated
     assert (fault.path, fault.problem) == ("b.c", "appears twice, in lines 3 and 4")

@@ -20,7 +20,7 @@ from pgherd.client.settings import of_file
 from pgherd.errors import PgherdError
 
 MINIMAL = ROOT / "examples/minimal.yaml"
-# With a field that nothing is done with yet, and its line.
+# A field that is not implemented yet is reported with its line.
 EXAMPLES = ROOT / "docs/reference/examples"
 CONFIGURATION = """\
 apiVersion: acid.zalan.do/v1
@@ -48,7 +48,7 @@ data:
 
 @pytest.fixture(autouse=True)
 def _nowhere(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """No API server can be reached, whatever is on this machine."""
+    """Make every API server unreachable, regardless of this machine's configuration."""
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
     monkeypatch.setenv("PGHERD_HOME", str(tmp_path / "nowhere"))
 
@@ -122,7 +122,7 @@ def test_every_annotated_example_is_valid() -> None:
 
 
 @pytest.mark.parametrize("name", ["pooler", "complete"])
-def test_nothing_is_to_be_said_of_an_example(name: str) -> None:
+def test_examples_have_no_findings(name: str) -> None:
     report = json.loads(done("validate", "-f", ROOT / f"examples/{name}.yaml", "-o", "json"))
     assert (report["checked"], report["findings"]) == (1, [])
 
@@ -155,14 +155,14 @@ def test_validate_names_file_line_and_severity_of_everything(tmp_path: Path) -> 
     found = {
         (Path(one["file"]).name, one["line"], one["severity"], one["path"]): one["cure"] for one in report["findings"]
     }
-    wanted = {
+    desired = {
         ("broken.yaml", 2, "error", "line 2, column 1"),
         ("clusters.yaml", at["numberOfInstances: two"], "error", "spec.numberOfInstances"),
         ("clusters.yaml", at["teemId"], "warning", "spec.teemId"),
         ("teams.yml", 6, "error", "spec.additionalMembers"),
         ("settings.yaml", 8, "error", "data.enable_master_load_balancer"),
     }
-    assert set(found) == wanted
+    assert set(found) == desired
     assert found["clusters.yaml", at["teemId"], "warning", "spec.teemId"] == "did you mean teamId?"
     assert (report["valid"], report["checked"], report["passedOver"]) == (False, 4, 1)
 
@@ -189,7 +189,7 @@ def test_validate_knows_the_options_that_a_manifest_meets(tmp_path: Path) -> Non
     ("name", "column"), [("{{ .Values.name }}", ", column 9"), ('"{{ .Values.name }}"', "")], ids=["bare", "quoted"]
 )
 def test_validate_knows_a_helm_template(tmp_path: Path, name: str, column: str) -> None:
-    """Without quotes it is no YAML, with quotes it is no name; both get the same answer."""
+    """Unquoted it is invalid YAML, and quoted it is an invalid name. Both get the same message."""
     file = tmp_path / "cluster.yaml"
     file.write_text(f"apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata:\n  name: {name}\nspec: {{}}\n")
     result = call("validate", "-f", file)
@@ -223,7 +223,7 @@ def test_validate_finds_a_quoted_expression_in_a_valid_manifest(key: str, value:
     ],
 )
 def test_a_misspelled_kind_is_an_error(tmp_path: Path, old: str, new: str, said: str) -> None:
-    """Also beside a correct file, where it would count as an object of another kind."""
+    """This also holds next to a valid file, where it could count as an object of another kind."""
     (tmp_path / "a.yaml").write_text(MINIMAL.read_text())
     (tmp_path / "b.yaml").write_text(MINIMAL.read_text().replace(old, new))
     for path in (tmp_path, tmp_path / "b.yaml"):
@@ -262,7 +262,7 @@ def test_labels_and_annotations_that_an_api_server_refuses_are_errors() -> None:
         ("  patroni: {slots: {A-b: {type: physical}}}\n", "", 1),
     ],
 )
-def test_what_is_not_created_is_an_error(tmp_path: Path, spec: str, config: str, code: int) -> None:
+def test_a_cluster_that_would_not_be_created_is_an_error(tmp_path: Path, spec: str, config: str, code: int) -> None:
     """Only the cluster knows its infrastructure roles: a database of an unknown owner is an error if there are none."""
     lines = MINIMAL.read_text().splitlines(keepends=True)
     start = lines.index("  databases:\n")
@@ -303,7 +303,7 @@ def test_validate_of_nothing_is_an_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("locale", [{"LC_ALL": "C"}, {"PYTHONIOENCODING": "latin-1"}])
-async def test_names_are_printed_whatever_the_locale_is(tmp_path: Path, locale: dict[str, str]) -> None:
+async def test_names_are_printed_in_any_locale(tmp_path: Path, locale: dict[str, str]) -> None:
     """Python uses UTF-8 for such a locale, unless these variables switch that off."""
     environment = {**os.environ, "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0", **locale}
     file = tmp_path / "a.yaml"

@@ -8,7 +8,7 @@ from pgherd.cli import output
 
 
 def test_a_table_name_cannot_control_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:
-    """The name may stand in the list of what would be lost, and hide the line above it."""
+    """The name may appear in the list of losses, and could hide the line above it."""
     name = "a\x1b[1A\x1b[2K\r\x9b2Jb"
     output.say(name)
     output.table(["TABLE"], [[name]])

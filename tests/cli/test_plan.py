@@ -141,7 +141,7 @@ async def test_the_configuration_is_found_or_must_be_named(server: Server) -> No
     assert result.planned.context.config.docker_image == "two:2"
 
 
-async def test_a_cluster_that_is_not_there_is_named_with_those_that_are(server: Server) -> None:
+async def test_an_unknown_cluster_is_reported_with_the_existing_ones(server: Server) -> None:
     await make_cluster(server)
     with pytest.raises(PgherdError, match=rf"default/other does not exist.*there are {NAME}"):
         await show(server.invocation, "other", PlanOptions())
@@ -192,7 +192,7 @@ async def test_faults_are_named_before_anything_is_previewed(server: Server, tmp
 async def test_a_manifest_that_the_operator_would_refuse_is_not_nothing_to_do(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Only the cluster's configuration tells; a pipeline goes by the exit code."""
+    """The error depends on the cluster's configuration, and a pipeline relies on the exit code."""
     await make_configuration(server, "one", enable_team_id_clustername_prefix=True, min_instances=3)
     other_team = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text().replace("teamId: acid", "teamId: other"))
     (server.kubeconfig.parent / "a.yaml").write_text(yaml.safe_dump(other_team))

@@ -41,7 +41,7 @@ def cluster(name: str, **spec: Any) -> dict[str, Any]:
     return manifest
 
 
-async def test_offline_each_cluster_is_told_what_it_undergoes(
+async def test_offline_the_effects_on_each_cluster_are_shown(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "clusters").mkdir()
@@ -107,7 +107,7 @@ async def test_from_the_cluster_nothing_is_written(
         await show(server.invocation, ConfigurationChange(new, name="acid-z"), Format.JSON, reasons=False)
 
 
-async def test_what_the_new_configuration_names_is_looked_up(
+async def test_objects_named_in_the_new_configuration_are_read(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     await server.kube.create(OPERATOR_CONFIGURATIONS.whole(), configuration())
@@ -135,7 +135,7 @@ async def test_what_the_new_configuration_names_is_looked_up(
 async def test_a_version_that_is_held_back_stays_held_back(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Data of 18 are there, whatever the manifest and the configuration ask for."""
+    """The data has version 18, regardless of the manifest and the configuration."""
     await server.kube.create(OPERATOR_CONFIGURATIONS.whole(), configuration())
     for name in ("acid-a", "acid-b"):
         await server.kube.create(POSTGRESQLS.whole(), cluster(name, postgresql={"version": "17"}))
@@ -166,7 +166,7 @@ async def test_a_version_that_is_held_back_stays_held_back(
 async def test_pods_that_were_taken_over_stay_as_they_are(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The service remembers it, also while there is no StatefulSet."""
+    """The Service records it, even while there is no StatefulSet."""
     await server.kube.create(OPERATOR_CONFIGURATIONS.whole(), configuration())
     for name in ("acid-a", "acid-b"):
         await server.kube.create(POSTGRESQLS.whole(), cluster(name))

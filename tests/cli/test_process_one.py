@@ -18,7 +18,7 @@ import pathlib, time
 pathlib.Path(__file__).with_name("reached").touch()
 time.sleep(600)
 """
-"""In place of the first library that is imported: a start that takes long, wherever the signal comes."""
+"""Replaces the first imported library, so that the signal always arrives during startup."""
 
 
 def test_a_stop_in_the_first_seconds_counts(tmp_path: Path) -> None:

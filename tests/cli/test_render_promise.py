@@ -28,7 +28,7 @@ CONFIGURATIONS: dict[str, dict[str, Any]] = {
     "c": {"kubernetes_use_configmaps": False},
 }
 IN_THE_CLUSTER_ONLY = {"USE_WALG_BACKUP", "AWS_REGION", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}
-"""Variables of example B that stand in the ConfigMap and the Secret that its configuration names."""
+"""Variables of example B that come from the ConfigMap and the Secret in its configuration."""
 
 
 def rendered(folder: Path, manifest: dict[str, Any], **options: Any) -> dict[str, dict[str, Any]]:
@@ -52,12 +52,12 @@ def test_worked_example_as_a_file(tmp_path: Path, example: str) -> None:
     seen = rendered(tmp_path, load(example, "input.yaml"), **{**SAMPLE, **CONFIGURATIONS[example]})
     expected = objects(example)
     assert set(seen) == {*expected, *SHARED, *BEYOND[example]}
-    for name, wanted in expected.items():
-        assert comparable(seen[name]) == comparable(wanted), name
+    for name, desired in expected.items():
+        assert comparable(seen[name]) == comparable(desired), name
 
 
 def comparable(manifest: dict[str, Any]) -> dict[str, Any]:
-    """Without what only a cluster knows: passwords, the uid of the resource, content of named objects."""
+    """Remove the parts that only a cluster knows: passwords, the resource's UID and the content of named objects."""
     content = {**manifest.get("data", {}), **manifest.get("stringData", {})}
     if manifest["kind"] == "Secret":
         manifest = {key: value for key, value in manifest.items() if key not in ("data", "stringData")}
@@ -166,7 +166,7 @@ DOCUMENTED: dict[str, tuple[dict[str, Any], set[str]]] = {
 
 
 @pytest.mark.parametrize("name", DOCUMENTED)
-def test_every_object_of_a_documented_manifest_is_there(tmp_path: Path, name: str) -> None:
+def test_every_object_of_a_documented_manifest_is_rendered(tmp_path: Path, name: str) -> None:
     manifest, expected = DOCUMENTED[name]
     seen = rendered(tmp_path, manifest, **SAMPLE)
     streams = [one for one in seen if one.startswith("FabricEventStream/")]

@@ -20,7 +20,7 @@ PASSWORD, KEY = "Tr0ub4dor'&3", "a-key-of-the-object-store"
 
 @pytest.fixture
 async def files(server: Server, tmp_path: Path) -> dict[str, str]:
-    """The bundle of a cluster whose variables hold a key, and whose password a person wrote into an annotation."""
+    """The bundle of a cluster with a key in its variables and its password in an annotation."""
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"] |= {"namespace": "default", "annotations": {"note": f"log in with {PASSWORD}"}}
     manifest["spec"]["env"] = [{"name": "AWS_SECRET_ACCESS_KEY", "value": KEY}]

@@ -17,7 +17,7 @@ from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import UNTIL
 
-MOMENT = datetime(2026, 12, 17, 13, 57, 40, tzinfo=UTC)
+TARGET_TIME = datetime(2026, 12, 17, 13, 57, 40, tzinfo=UTC)
 SOURCE = {
     "apiVersion": "acid.zalan.do/v1",
     "kind": "postgresql",
@@ -36,8 +36,8 @@ SOURCE = {
 
 
 def test_the_past_is_a_small_cluster_of_its_own() -> None:
-    """Clients of the living one do not come to it: it has none of its ways in."""
-    assert restore_manifest(SOURCE, MOMENT, "acid-shop-then") == {
+    """It has none of the source's entry points, so the source's clients never reach it."""
+    assert restore_manifest(SOURCE, TARGET_TIME, "acid-shop-then") == {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
         "metadata": {"name": "acid-shop-then", "namespace": "prod"},
@@ -85,18 +85,18 @@ def test_a_time_outside_the_archive_is_refused_with_the_nearest_one() -> None:
             {"start": "2026-12-17T14:00:00Z", "end": "2026-12-17T15:00:00Z"},
         ]
     )
-    require(MOMENT.replace(hour=12), windows)
+    require(TARGET_TIME.replace(hour=12), windows)
     with pytest.raises(PgherdError, match="2026-12-17T14:00:00Z is the nearest"):
-        require(MOMENT, windows)
+        require(TARGET_TIME, windows)
     with pytest.raises(PgherdError, match="pgherd backup"):
-        require(MOMENT, [])
+        require(TARGET_TIME, [])
     for hour, reason in ((9, "before the oldest backup"), (16, "after the last archived WAL")):
         with pytest.raises(PgherdError, match=reason):
-            require(MOMENT.replace(hour=hour), windows)
+            require(TARGET_TIME.replace(hour=hour), windows)
 
 
 @pytest.mark.parametrize(
-    ("text", "moment"),
+    ("text", "timestamp"),
     [
         ("13:57:40", "2026-12-17T13:57:40+00:00"),
         ("2026-12-16 13:57:40 Europe/Berlin", "2026-12-16T12:57:40+00:00"),
@@ -104,26 +104,26 @@ def test_a_time_outside_the_archive_is_refused_with_the_nearest_one() -> None:
         ("2026-12-16T13:57:40-05:00", "2026-12-16T18:57:40+00:00"),
     ],
 )
-def test_a_moment_as_people_write_it(text: str, moment: str) -> None:
-    assert read_time(text, MOMENT.replace(hour=23, minute=30)) == datetime.fromisoformat(moment)
+def test_accepted_time_formats(text: str, timestamp: str) -> None:
+    assert read_time(text, TARGET_TIME.replace(hour=23, minute=30)) == datetime.fromisoformat(timestamp)
 
 
 def test_a_summers_day_typed_in_winter_has_the_time_of_summer(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else a restore would come an hour after the moment that was meant, and with what was to be undone."""
+    """Otherwise the restore would be an hour late, and would include the change that it should undo."""
     monkeypatch.setenv("TZ", "Europe/Berlin")
     time.tzset()
     try:
-        moments = [read_time(f"2026-{month}-01 14:00") for month in ("07", "12")]
+        timestamps = [read_time(f"2026-{month}-01 14:00") for month in ("07", "12")]
     finally:
         monkeypatch.undo()
         time.tzset()
-    assert [moment.astimezone(UTC).hour for moment in moments] == [12, 13]
+    assert [timestamp.astimezone(UTC).hour for timestamp in timestamps] == [12, 13]
 
 
 @pytest.mark.parametrize("text", ["yesterday", "13:57 Europe/Nowhere", "Europe/Berlin", "25:00"])
-def test_what_is_no_time_is_refused(text: str) -> None:
+def test_an_invalid_time_is_refused(text: str) -> None:
     with pytest.raises(PgherdError, match="is not a valid time"):
-        read_time(text, MOMENT)
+        read_time(text, TARGET_TIME)
 
 
 def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs() -> None:
@@ -139,7 +139,7 @@ def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs
         "sidecars": [{"name": "metrics"}],
     }
     source = {**SOURCE, "spec": {**SOURCE["spec"], **busy}}  # type: ignore[dict-item]
-    clone = clone_manifest(source, MOMENT, "acid-shop-look", MOMENT)
+    clone = clone_manifest(source, TARGET_TIME, "acid-shop-look", TARGET_TIME)
     assert clone["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z"}
     assert clone["spec"] == {
         "teamId": "acid",
@@ -158,17 +158,17 @@ def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs
     }
 
 
-def test_what_a_look_takes_is_told_before() -> None:
+def test_the_cost_of_a_temporary_clone_is_shown_first() -> None:
     def backup(name: str, hour: int, parent: str | None, proof: dict[str, object] | None = None) -> dict[str, object]:
-        finished = MOMENT.replace(hour=hour, minute=0, second=0).isoformat()
+        finished = TARGET_TIME.replace(hour=hour, minute=0, second=0).isoformat()
         sizes = {"compressedSize": 10, "uncompressedSize": 30}
         return {"name": name, "finished": finished, "parent": parent, "proof": proof, **sizes}
 
     proved = {"problem": "", "seconds": 90}
     content = ArchiveContent([backup("a", 1, None), backup("b", 12, "a", proved), backup("c", 14, "b")], [])
-    found = restore_cost(content, MOMENT)
+    found = restore_cost(content, TARGET_TIME)
     assert found == RestoreCost(stored=20, data=30, replayed=timedelta(hours=1, minutes=57, seconds=40), seconds=90)
-    assert restore_cost(content, MOMENT.replace(hour=0)) is None
+    assert restore_cost(content, TARGET_TIME.replace(hour=0)) is None
 
 
 def test_statements_about_a_database_are_for_its_new_name() -> None:
@@ -181,7 +181,7 @@ REVOKE ALL ON DATABASE "My Shop" FROM PUBLIC;\nALTER ROLE a IN DATABASE "My Shop
 
 @pytest.mark.parametrize("name", ["店" * 21, "ü" * 31, "a" * 63, "shop"])
 def test_a_database_that_comes_beside_another_has_a_name_of_its_own(name: str) -> None:
-    """PostgreSQL cuts off what is longer than 63 bytes, and that could be all that makes the name another one."""
+    """PostgreSQL truncates names to 63 bytes, which could remove the only part that differs."""
     beside = longer(name, "_then_20261217_135740")
     assert len(beside.encode()) <= 63
     assert beside != name
@@ -200,8 +200,8 @@ def test_only_the_newest_backup_says_why_it_is_no_increment() -> None:
     ]
 
 
-def test_a_file_that_was_stored_after_the_moment_may_end_before_it() -> None:
+def test_a_file_stored_after_the_target_may_end_before_it() -> None:
     (window,) = as_windows([{"start": "2026-12-17T10:00:00Z", "end": "2026-12-17T14:00:00Z", "endLsn": "1/B000000"}])
-    assert reaches(window, MOMENT, "1/AFFFFE8")
-    assert not reaches(window, MOMENT, "1/B000180")
-    assert not reaches(window, MOMENT.replace(hour=15), "0/FF000180")
+    assert reaches(window, TARGET_TIME, "1/AFFFFE8")
+    assert not reaches(window, TARGET_TIME, "1/B000180")
+    assert not reaches(window, TARGET_TIME.replace(hour=15), "0/FF000180")

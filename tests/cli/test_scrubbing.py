@@ -20,7 +20,7 @@ from pgherd.facts.redaction import Scrubber
         ("-----BEGIN RSA PRIVATE KEY-----\nMII\n-----END RSA PRIVATE KEY-----\nrest", "********\nrest"),
     ],
 )
-def test_what_looks_like_a_secret_goes(text: str, clean: str) -> None:
+def test_text_that_resembles_a_secret_is_removed(text: str, clean: str) -> None:
     assert Scrubber(()).scrub(text) == clean
 
 
@@ -30,6 +30,6 @@ def test_sentences_stay(text: str) -> None:
 
 
 @pytest.mark.parametrize("form", ["s3 cr/et", "s3%20cr%2Fet", "czMgY3IvZXQ="])
-def test_what_is_known_goes_in_every_form(form: str) -> None:
+def test_known_secrets_are_removed_in_every_encoding(form: str) -> None:
     scrubber = Scrubber({"s3 cr/et", "acid-demo", "abc"}, public={"acid-demo"})
     assert scrubber.scrub(f"<{form}> abc acid-demo") == "<********> abc acid-demo"

@@ -29,22 +29,22 @@ async def _cluster(server: Server) -> None:
 
 async def test_only_the_named_field_changes(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     before = (await server.kube.get(CLUSTER))["spec"]
-    wish = {"spec": {"volume": {"size": "2Gi"}}}
-    await change(server.invocation, NAME, wish, ChangeOptions(dry_run=True))
+    request = {"spec": {"volume": {"size": "2Gi"}}}
+    await change(server.invocation, NAME, request, ChangeOptions(dry_run=True))
     assert (await server.kube.get(CLUSTER))["spec"] == before
     assert f"create StatefulSet/{NAME}" in capsys.readouterr().out
-    await change(server.invocation, NAME, wish, YES)
+    await change(server.invocation, NAME, request, YES)
     assert (await server.kube.get(CLUSTER))["spec"] == {**before, "volume": {"size": "2Gi"}}
 
 
-async def test_what_cannot_be_used_is_not_sent(server: Server) -> None:
+async def test_an_unusable_value_is_not_sent(server: Server) -> None:
     before = await server.kube.get(CLUSTER)
     with pytest.raises(PgherdError, match=r"maintenanceWindows\[0\]"):
         await change(server.invocation, NAME, {"spec": {"maintenanceWindows": ["at night"]}}, YES)
     assert await server.kube.get(CLUSTER) == before
 
 
-async def test_a_fault_has_the_words_of_validate_and_what_is_so_already_is_said(
+async def test_faults_match_validate_and_unchanged_values_are_reported(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(PgherdError, match=r"spec\.volume\.size: is not an amount.*for example 512Mi"):
@@ -69,17 +69,17 @@ async def test_a_new_status_since_the_forecast_changes_nothing(server: Server) -
     assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 3
 
 
-async def test_a_refusal_that_is_not_about_the_version_is_told_and_not_sent_for_ever(
+async def test_a_refusal_that_is_not_about_the_version_is_reported_and_not_retried(
     server: Server, cluster: Cluster
 ) -> None:
-    """As a webhook may answer, or a kind whose storage refuses a change with 409."""
+    """A webhook may answer this way, and so may a kind whose storage refuses a change with 409."""
     cluster.faults.add("status", verb="patch", name=NAME, code=409, message="quota is used up", times=0)
     with pytest.raises(Conflict, match="quota is used up"):
         async with asyncio.timeout(30):
             await send(server.kube, CLUSTER, {"spec": {"numberOfInstances": 3}}, await server.kube.get(CLUSTER))
 
 
-async def test_sleep_and_wake_are_said_once(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_sleep_and_wake_are_reported_once(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     before = (await server.kube.get(CLUSTER))["spec"]
     await sleep(server.invocation, NAME, YES, asleep=True)
     assert (await server.kube.get(CLUSTER))["spec"] == {**before, "hibernated": True}

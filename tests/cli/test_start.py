@@ -160,7 +160,7 @@ def test_form_of_log_lines(
     assert "said" in line
 
 
-async def test_a_change_of_the_configuration_takes_no_override_away(server: Server) -> None:
+async def test_a_change_of_the_configuration_keeps_overrides(server: Server) -> None:
     namespace = server.kube.namespace
     obj: dict[str, Any] = {
         "apiVersion": "acid.zalan.do/v1",

@@ -44,6 +44,6 @@ def test_texts_are_folded_where_they_do_not_fit_and_dates_never(print_at: Callab
     )
 
 
-def test_what_fits_and_what_goes_into_a_file_is_left_alone(print_at: Callable[[int], str]) -> None:
+def test_tables_that_fit_or_are_redirected_are_left_alone(print_at: Callable[[int], str]) -> None:
     assert print_at(77) == WIDE
     assert print_at(0) == WIDE

@@ -1,4 +1,4 @@
-"""The two commands that a newcomer knows, on real PostgreSQL: ``up``, what it shows, ``down``, and kills in between."""
+"""``up`` and ``down`` on real PostgreSQL: their output, and kills in between."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ class Machine:
 
 @pytest.fixture
 async def machine() -> AsyncIterator[Machine]:
-    # Not below pytest's folder: every run of pytest closes that to others, and as root pods are others.
+    # Not under pytest's folder: pytest closes it to other users, and under root the pods run as another user.
     home = Path(tempfile.mkdtemp(prefix="up-"))
     home.chmod(0o755)
     machine = Machine(home, f"127.{2 + secrets.randbelow(60)}.{secrets.randbelow(256)}.0/24")
@@ -127,7 +127,7 @@ async def test_up_down_up_and_kills(machine: Machine) -> None:
 
 
 @pytest.mark.long  # tests/e2e has each of these changes: test_operations.py, test_life.py and test_poolers.py
-async def test_what_up_made_is_changed(machine: Machine) -> None:
+async def test_a_cluster_created_by_up_can_be_changed(machine: Machine) -> None:
     await machine.must("up")
     roles = {member["role"]: name for name, member in (await machine.members()).items()}
     assert "copy" in (await machine.pgherd("rebuild", NAME, roles["replica"], "--yes")).err
@@ -255,7 +255,7 @@ async def switched(machine: Machine) -> None:
 
 
 async def scaled(machine: Machine) -> None:
-    """One member more and a pooler by ``apply``, and ``up`` waits for them."""
+    """Add a member and a pooler with ``apply``, and check that ``up`` waits for them."""
     example = Path(__file__).parents[2] / "examples/minimal.yaml"
     larger = example.read_text().replace("numberOfInstances: 2", "numberOfInstances: 3\n  enableConnectionPooler: true")
     assert "configured" in await machine.must("apply", "-f", "-", stdin=larger)
@@ -267,7 +267,7 @@ async def scaled(machine: Machine) -> None:
     assert (pooler["pods"], pooler["address"], pooler["note"]) == ("2/2", shown[1], "")
 
 
-async def test_another_home_on_the_same_addresses_is_told_how_to_go_on(machine: Machine, tmp_path: Path) -> None:
+async def test_another_home_on_the_same_addresses_gets_a_hint(machine: Machine, tmp_path: Path) -> None:
     await machine.must("up", "--empty")
     other = Machine(tmp_path / "other", machine.range)
     refused = await other.pgherd("up", "--empty")

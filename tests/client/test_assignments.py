@@ -42,10 +42,10 @@ def test_several_meet_in_one_patch() -> None:
         ("hibernated=1", "of type boolean"),
         ("sidecars.name=a", r"as a whole: sidecars=\[...\]"),
         ("tolerations=[", "not valid YAML"),
-        ("allowedSourceRanges=", "allowedSourceRanges- to remove"),  # everybody could come in then
+        ("allowedSourceRanges=", "allowedSourceRanges- to remove"),  # that would admit all clients
     ],
 )
-def test_what_cannot_be_meant_is_refused(assignment: str, message: str) -> None:
+def test_meaningless_assignments_are_refused(assignment: str, message: str) -> None:
     with pytest.raises(PgherdError, match=message):
         patch_of([assignment])
 

@@ -17,7 +17,7 @@ begins without a time
 """
 
 
-def test_lines_stand_in_the_order_of_time_and_stay_whole() -> None:
+def test_lines_are_ordered_by_time_and_stay_whole() -> None:
     lines = merge([read_lines("acid-0", FIRST.splitlines()), read_lines("acid-1", SECOND.splitlines())])
     assert [(line.source, line.level, line.severity) for line in lines] == [
         ("acid-1", "", ""),
@@ -31,6 +31,6 @@ def test_lines_stand_in_the_order_of_time_and_stay_whole() -> None:
     assert str(lines[2].time) == "2026-12-17 21:40:02.500000+00:00"
 
 
-def test_a_line_of_a_statement_that_only_looks_like_a_time_belongs_to_it() -> None:
+def test_a_statement_line_that_resembles_a_time_belongs_to_the_statement() -> None:
     (line,) = read_lines("acid-0", ["2026-12-17 21:40:03 UTC LOG:  insert into t values", "0000-00-00 00:00:00 old"])
     assert line.text.endswith("values\n0000-00-00 00:00:00 old")

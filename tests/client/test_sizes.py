@@ -57,7 +57,7 @@ def test_comments_and_lists_do_not_count() -> None:
     ],
 )
 def test_an_object_that_is_too_large_is_a_fault(obj: dict[str, Any], path: str) -> None:
-    """Also for the webhook, which gets no text."""
+    """This includes the webhook, which does not get the text."""
     (fault, *_) = findings(Document(obj, {})).faults
     assert fault.path == path
     assert fault.problem.startswith("is too large: ")

@@ -23,5 +23,5 @@ def test_every_field_is_copied_that_is_not_left_behind_on_purpose() -> None:
     assert "users" not in spec
 
 
-def test_what_is_left_behind_are_fields() -> None:
+def test_omitted_settings_are_real_fields() -> None:
     assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= OMITTED_FIELDS

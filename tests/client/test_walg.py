@@ -38,7 +38,7 @@ def test_increments_name_what_they_build_on() -> None:
 
 
 def test_an_archive_without_backups(tmp_path: Path) -> None:
-    """WAL-G prints nothing then, and our own program of its name an empty list."""
+    """WAL-G prints nothing in that case, and our own wal-g prints an empty list."""
     assert backups(b"") == []
     command = [sys.executable, "-m", "pgarchive", "wal-g", "backup-list", "--detail", "--json"]
     done = subprocess.run(command, env={"WALG_FILE_PREFIX": str(tmp_path)}, capture_output=True, check=True)

@@ -44,7 +44,7 @@ def test_a_key_that_becomes_another_text_is_a_warning() -> None:
     text = "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {name: acid-a}\nspec:\n  users:\n    no: []\n"
     (document,) = documents(text, "file")
     (remark,) = [remark for remark in findings(document).remarks if remark.path == "spec.users.false"]
-    assert (document.line(remark.path), remark.cure) == (6, 'write "no" in quotes if you mean this text')
+    assert (document.line(remark.path), remark.fix) == (6, 'write "no" in quotes if you mean this text')
 
 
 @pytest.mark.parametrize("text", ["~: 1", "? [a]\n: 1"])
@@ -55,7 +55,7 @@ def test_a_key_that_cannot_be_text_is_a_fault(text: str) -> None:
 
 @pytest.mark.parametrize("value", [*KUBECTL, "a: b", "# c", "é", "a\nb", "'", ""])
 def test_text_stays_text_when_it_is_written_and_read(value: str) -> None:
-    """Also by a program that uses kubectl's library: ``1e3`` without quotes would be a number there."""
+    """This includes programs that use kubectl's library, where an unquoted ``1e3`` is a number."""
     assert load(dump({"x": value, value: "x"})) == {"x": value, value: "x"}
 
 

@@ -1,4 +1,4 @@
-"""Events, conditions and the forecast say the same of one thing, in the same words."""
+"""Events, conditions and the forecast use the same text for the same fact."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ SMALL, LARGE = ({"resources": {"limits": {"memory": memory}}} for memory in ("50
         {"spec": {"numberOfInstances": 2}, "was": {"numberOfInstances": 3}},
         {"spec": {"postgresql": {"version": "18", "parameters": {"max_connections": "200"}}}, "was": {}},
     ],
-    ids=["pods made anew", "fewer replicas", "restart"],
+    ids=["pods recreated", "fewer replicas", "restart"],
 )
-def test_what_clients_notice_is_an_event_in_the_words_of_the_forecast(around: dict[str, Any]) -> None:
+def test_client_impact_is_an_event_with_the_text_of_the_forecast(around: dict[str, Any]) -> None:
     cluster = make_cluster([LEADER, REPLICA, REPLICA], **around)
     steps = [item.step for item in forecast(cluster.observed, cluster.config, NOW).steps]
     noticed = [step for step in steps if step.impact is not Impact.NONE]
@@ -41,15 +41,15 @@ def test_what_clients_notice_is_an_event_in_the_words_of_the_forecast(around: di
         assert event.message == f"{step.describe()}: {step.reason}"
 
 
-def test_what_a_person_asks_for_is_told_like_all_else() -> None:
-    step = Switchover(reason="somebody asked for it", leader="a-0", candidate="a-1", address="10.0.0.1")
+def test_requested_operations_cause_the_same_events() -> None:
+    step = Switchover(reason="a user asked for it", leader="a-0", candidate="a-1", address="10.0.0.1")
     asked = ForOperation(reason=step.reason, namespace="herd", operation="wish", step=step)
     event = event_of(asked)
     assert event is not None
-    assert (event.reason, event.message) == ("Switchover", "switch over from a-0 to a-1: somebody asked for it")
+    assert (event.reason, event.message) == ("Switchover", "switch over from a-0 to a-1: a user asked for it")
 
 
-def test_a_deletion_is_told_when_it_begins_and_when_data_go() -> None:
+def test_a_deletion_is_reported_when_it_begins_and_when_data_is_removed() -> None:
     seen = make_cluster([LEADER, REPLICA], metadata=deleted())
     assert events_of(plan_tear_down(seen.observed, seen.config, NOW).plan) == [
         "Normal Delete delete StatefulSet/acid-demo: the cluster was deleted"
@@ -67,7 +67,7 @@ def test_a_deletion_is_told_when_it_begins_and_when_data_go() -> None:
     assert event.reason == "Delete"
 
 
-def test_a_member_that_is_not_well_is_told_in_the_same_words() -> None:
+def test_an_unhealthy_member_is_reported_with_the_same_text() -> None:
     current = template_of(make_cluster([LEADER], spec=LARGE).statefulset)
     seen = make_cluster([LEADER, CRASHING.but(template=current), REPLICA], spec=LARGE, was=SMALL)
     (sentence,) = {reason for item in forecast(seen.observed, seen.config, NOW).steps for reason in item.waits_for}

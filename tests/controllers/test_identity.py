@@ -1,4 +1,4 @@
-"""The operator asks a database to prove who it is as soon as its pod has the manifest's certificate, and not before."""
+"""The operator verifies a database's identity as soon as its pod has the manifest's certificate, and not before."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ CONFIG_MAP = ConfigurationSource(NAMESPACE, config_map="herd/settings")
 
 @dataclass
 class Life:
-    """An API server with one configuration, and what the operator makes of it."""
+    """An API server with one configuration, and the operator's view of it."""
 
     cluster: Cluster
     kube: Kube
@@ -121,8 +121,8 @@ async def test_a_change_counts_at_once_and_wakes_the_clusters(life: Life, source
         await until(lambda: live().docker_image == "two:2", "the new image")
         assert life.woken == 1
         kind = "OperatorConfiguration" if source is OBJECT else "ConfigMap"
-        wanted = f"Normal {kind} options that changed: docker_image"
-        await until(lambda: life.events().get("ConfigurationChanged") == wanted, "an event names the option")
+        desired = f"Normal {kind} options that changed: docker_image"
+        await until(lambda: life.events().get("ConfigurationChanged") == desired, "an event names the option")
 
 
 @pytest.mark.parametrize("source", [OBJECT, CONFIG_MAP], ids=["object", "configmap"])
@@ -150,9 +150,9 @@ async def test_one_with_faults_is_refused_as_a_whole_with_all_of_them(
             await until(lambda: life.condition().get("status") == "False", "the condition")
             assert life.condition()["reason"] == "Invalid"
             assert "resync_period" in life.condition()["message"]
-        mended = {"timeouts": {"ready_wait_timeout": None}} if source is OBJECT else {"ready_wait_timeout": None}
-        life.change(resync_period="1h", **mended)
-        await until(lambda: live().docker_image == "two:2", "the mended one counts")
+        fixed = {"timeouts": {"ready_wait_timeout": None}} if source is OBJECT else {"ready_wait_timeout": None}
+        life.change(resync_period="1h", **fixed)
+        await until(lambda: live().docker_image == "two:2", "the fixed one is used")
         assert life.woken == 1
         if source is OBJECT:
             await until(lambda: life.condition().get("status") == "True", "the condition is well again")
@@ -245,7 +245,7 @@ def test_its_reasons_are_in_the_list() -> None:
 
 
 async def test_an_unworkable_option_is_refused_unless_the_operator_started_with_it(life: Life) -> None:
-    """Else an update of the operator would end the care for all clusters that do not need the option."""
+    """Otherwise an operator update would stop managing all clusters, even those that do not need the option."""
     life.create(kubernetes={"pdb_name_format": "ferry-budget"})
     async with life.operating() as live:
         life.change(docker_image="two:2")
@@ -257,7 +257,7 @@ async def test_an_unworkable_option_is_refused_unless_the_operator_started_with_
         assert live().kubernetes.toleration == {}
 
 
-def test_what_counts_from_the_next_start_are_options() -> None:
+def test_settings_that_need_a_restart_are_known_options() -> None:
     assert set(AT_START) <= set(all_options())
 
 

@@ -1,4 +1,4 @@
-"""When a cluster is looked at again: a failure for good does not slow down what goes on beside it."""
+"""Scheduling of the next pass. A permanent failure does not slow down other work on the cluster."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from pgherd.facts.key import Key
 from pgherd.kube.queue import LONGEST_BACKOFF, Queue
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
-from plan.worlds import FORMER, KEY, LEADER, REPLICA, One, make_cluster
+from plan.worlds import KEY, LEADER, PREVIOUS, REPLICA, One, make_cluster
 
-WAITS = [LEADER, REPLICA.but(template=FORMER), REPLICA.but(lag=None)]
+WAITS = [LEADER, REPLICA.but(template=PREVIOUS), REPLICA.but(lag=None)]
 REFUSED = Invalid("refused", code=422)
 AT_REST = [LEADER, REPLICA]
-SICK = [LEADER, REPLICA.but(state="starting")]
+UNHEALTHY = [LEADER, REPLICA.but(state="starting")]
 
 
 async def pause(members: list[One], *errors: PgherdError, before: int = 30, grants: Any = None, **end: Any) -> Any:
-    """Seconds until the next look, None for never; ``before``: failures in a row."""
+    """Return the seconds until the next pass, or None for never. ``before`` counts consecutive failures."""
     extra = end.pop("extra", ())
     seen = make_cluster(members, spec={"grants": grants} if grants else {}, extra=extra)
     queue: Queue[Key] = Queue(draw=lambda: 0.0)
@@ -45,14 +45,14 @@ async def test_without_a_failure() -> None:
     assert await pause(AT_REST) is None
     assert await pause(AT_REST, changed=True) == SOON
     assert await pause(WAITS) == 10.0
-    assert await pause(SICK) == UNHEALTHY_INTERVAL
+    assert await pause(UNHEALTHY) == UNHEALTHY_INTERVAL
     grants = [{"role": "analyst", "database": "shop", "privileges": ["CONNECT"]}]
     assert await pause(AT_REST, grants=grants) == LISTED
 
 
 @pytest.mark.looptime
-async def test_an_operation_that_waits_for_members_is_looked_at_again() -> None:
-    """A replica that streams at last causes no event, and all members may be well before."""
+async def test_an_operation_that_waits_for_members_is_rechecked() -> None:
+    """A replica that starts streaming causes no event, and all members may already appear healthy."""
     pending = {"phase": "Pending", "message": "no member can take over"}
     assert await pause(AT_REST, extra=[operation("Switchover", status=pending)]) == OPERATION
     assert await pause(AT_REST, extra=[operation("Switchover", status=pending, approved=False)]) is None
@@ -60,22 +60,22 @@ async def test_an_operation_that_waits_for_members_is_looked_at_again() -> None:
 
 
 @pytest.mark.looptime
-async def test_what_fails_for_good_is_tried_later_and_later() -> None:
+async def test_a_permanent_failure_is_retried_with_backoff() -> None:
     assert await pause(AT_REST, REFUSED) == LONGEST_BACKOFF
     assert await pause(AT_REST, REFUSED, changed=True) == LONGEST_BACKOFF, "it may be done and refused in each pass"
 
 
 @pytest.mark.looptime
 async def test_and_does_not_slow_down_the_rest() -> None:
-    """Patroni does not tell that a replica has caught up: a rolling update would go on after sixteen minutes."""
+    """Patroni sends no event when a replica catches up, so a rolling update would stall for sixteen minutes."""
     assert await pause(WAITS, REFUSED) == 10.0
-    assert await pause(SICK, REFUSED) == UNHEALTHY_INTERVAL
+    assert await pause(UNHEALTHY, REFUSED) == UNHEALTHY_INTERVAL
     assert await pause(WAITS, REFUSED, before=0) == 0.005
 
 
 @pytest.mark.looptime
-async def test_what_patroni_hears_later_than_we_is_looked_at_again_whatever_fails() -> None:
-    """Else a replica that was just reported would be believed in its old state for sixteen minutes."""
+async def test_changes_that_patroni_sees_late_are_rechecked_despite_failures() -> None:
+    """Otherwise the old state of a replica that was just reported would persist for sixteen minutes."""
     assert await pause(AT_REST, heard=True) == SOON
     assert await pause(AT_REST, REFUSED, heard=True) == SOON
     assert await pause(WAITS, REFUSED, heard=True) == SOON

@@ -12,7 +12,7 @@ from pgherd.controllers.unfinished import Unfinished, is_unfinished, unseen_for
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
-from plan.worlds import FORMER, KEY, LEADER, REPLICA, One, make_cluster
+from plan.worlds import KEY, LEADER, PREVIOUS, REPLICA, One, make_cluster
 
 AT_REST = [LEADER, REPLICA]
 REFUSED, BUSY = Invalid("refused", code=422), Overloaded("busy", code=503)
@@ -24,7 +24,7 @@ REFUSED, BUSY = Invalid("refused", code=422), Overloaded("busy", code=503)
         (AT_REST, [], {}, False),
         (AT_REST, [], {"changed": True}, True),
         (AT_REST, [], {"heard": True}, True),
-        ([LEADER, REPLICA.but(template=FORMER), REPLICA.but(lag=None)], [], {}, True),
+        ([LEADER, REPLICA.but(template=PREVIOUS), REPLICA.but(lag=None)], [], {}, True),
         ([LEADER, REPLICA.but(state="starting")], [], {}, True),
         (AT_REST, [BUSY], {}, True),
         (AT_REST, [REFUSED], {"changed": True}, False),
@@ -32,7 +32,7 @@ REFUSED, BUSY = Invalid("refused", code=422), Overloaded("busy", code=503)
     ],
     ids=["at rest", "changed", "older answer", "waits", "starts", "busy server", "refused", "one refused"],
 )
-def test_what_another_look_is_needed_for(
+def test_states_that_need_another_pass(
     members: list[One], errors: list[PgherdError], end: dict[str, bool], unfinished: bool
 ) -> None:
     seen = make_cluster(members)
@@ -41,12 +41,12 @@ def test_what_another_look_is_needed_for(
 
 
 def test_an_upgrade_that_waits_for_a_person_is_done_with() -> None:
-    """Programs that wait for the answer "idle" would wait for that person, too."""
+    """Otherwise programs that wait for "idle" would also wait for that user."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
     said = "acid-demo-1 keeps previous data. To fix: pgherd upgrade acid-demo --confirm, or --back"
-    wish = operation("Upgrade", "upgrade", status={"phase": "Pending", "message": said}, to="18")
+    request = operation("Upgrade", "upgrade", status={"phase": "Pending", "message": said}, to="18")
     versions = {name: {"postgresql": {"version": number}} for name, number in (("spec", "18"), ("was", "17"))}
-    seen = make_cluster([LEADER, REPLICA.but(annotations=kept)], extra=[wish], **versions)
+    seen = make_cluster([LEADER, REPLICA.but(annotations=kept)], extra=[request], **versions)
     planned = PlannedPass(seen.observed, plan_cluster(seen), seen.context)
     assert said in [blocked.because for blocked in planned.plan.blocked]
     assert not is_unfinished(planned, PassEnd([]))
@@ -67,8 +67,8 @@ def test_a_cluster_in_which_nothing_moves_is_given_up_until_it_is_changed() -> N
     assert unfinished.since(KEY, patience) is None
 
 
-def test_what_cannot_be_seen_yet_is_not_done() -> None:
-    """A second after a parameter was changed everything looks at rest: the members have not read it yet."""
+def test_a_change_that_is_not_visible_yet_is_unfinished() -> None:
+    """A second after a parameter change the cluster appears settled, because the members have not read it yet."""
     slow = {"patroni": {"loop_wait": 7}}
     asked = {"postgresql": {"version": "18", "parameters": {"max_connections": "141"}}}
     seen = make_cluster(AT_REST, spec={**slow, **asked}, was=slow)

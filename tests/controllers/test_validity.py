@@ -1,4 +1,4 @@
-"""Manifests that no schema refuses and nobody can use: nothing is planned, and the status says why."""
+"""Manifests that pass the schema but are unusable: nothing is planned, and the status gives the reason."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from pgherd.plan.status import derive_status
 from pgherd.planning.passes import PlannedPass, plan_pass
 from plan.worlds import LEADER, NOW, One, observed
 
-NOBODY = Databases(access=False)
+NO_ACCESS = Databases(access=False)
 PREFIX = {"enable_team_id_clustername_prefix": True}
 SIDECAR = {"sidecars": [{"name": "exporter", "image": "example.org/exporter:1"}]}
 
 
 async def ahead(*members: One, options: Mapping[str, Any] | None = None, **around: Any) -> PlannedPass:
     seen = observed(members, **around)
-    return await plan_pass(seen, configuration(**(options or {})), NOBODY, NOW)
+    return await plan_pass(seen, configuration(**(options or {})), NO_ACCESS, NOW)
 
 
 def said(found: PlannedPass) -> tuple[str, str, str]:
-    """The word; status and reason of ConfigurationValid; its message."""
+    """Return the summary status, then the status, reason and message of ConfigurationValid."""
     status = derive_status(found.account(()), "2026-03-02T12:00:00Z")
     [one] = [one for one in status["conditions"] if one["type"] == "ConfigurationValid"]
     return status["PostgresClusterStatus"], f"{one['status']} {one['reason']}", one["message"]
@@ -40,7 +40,7 @@ def said(found: PlannedPass) -> tuple[str, str, str]:
         ({"volume": {"size": "1e999Gi"}}, "spec.volume.size: is not a valid Kubernetes quantity"),
     ],
 )
-async def test_what_cannot_be_used_is_not_begun(spec: dict[str, Any], message: str) -> None:
+async def test_an_unusable_manifest_starts_nothing(spec: dict[str, Any], message: str) -> None:
     found = await ahead(spec=spec, was={}, without="everything")
     assert list(found.plan.steps) == []
     word, validity, told = said(found)
@@ -59,7 +59,7 @@ async def test_a_running_cluster_with_a_bad_manifest_is_left_as_it_is() -> None:
     assert said(found)[0] in ("UpdateFailed", "SyncFailed")
 
 
-async def test_all_faults_are_told_at_once() -> None:
+async def test_all_faults_are_reported_at_once() -> None:
     found = await ahead(spec={"users": {"A B": [], "c": ["login", "nologin"]}}, was={}, without="everything")
     told = said(found)[2]
     assert 'spec.users["A B"]' in told
@@ -94,7 +94,7 @@ async def test_sidecars_that_are_switched_off_only_keep_a_new_cluster_from_being
         ({}, "Valid", ""),
     ],
 )
-async def test_what_works_and_is_worth_a_word(spec: dict[str, Any], reason: str, message: str) -> None:
+async def test_a_working_manifest_can_have_notices(spec: dict[str, Any], reason: str, message: str) -> None:
     found = await ahead(spec=spec, was={}, without="everything")
     word, validity, told = said(found)
     assert list(found.plan.steps)

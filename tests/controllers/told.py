@@ -1,4 +1,4 @@
-"""What people are told of a plan."""
+"""The events and conditions that users see for a plan."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""PostgreSQL behind pods without processes: every pod's address leads to one real server, statement by statement.
+"""PostgreSQL for pods without processes: every pod's address leads through a proxy to one real server.
 
-The operator speaks TLS with it, so the way to the server ends the encryption, reads which statements pass, and asks
-before each one that changes something whether the operator dies there (:class:`crash.deaths.Meeting`). The messages are
-those of https://www.postgresql.org/docs/current/protocol-message-formats.html.
+The proxy terminates TLS and parses the statements. Before each one that changes something, it asks whether the operator
+should die there (:class:`crash.deaths.Meeting`). The messages are described in
+https://www.postgresql.org/docs/current/protocol-message-formats.html.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class Gate:
             to_server.write(kind + length + body)
             kind = await reader.readexactly(1)
 
-    # --- what a person who looks after the server does
+    # --- actions of a database administrator
 
     def clean(self) -> None:
         """The server as a new cluster's: its superuser has the first password, and there are no other roles."""
@@ -102,5 +102,5 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 
 
 def _shown(statement: str) -> str:
-    """Without a verifier."""
+    """Return the statement without password verifiers."""
     return " ".join(statement.partition("PASSWORD")[0].split())

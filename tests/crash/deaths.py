@@ -1,13 +1,12 @@
-"""Where a run is interrupted: effect calls counted, one of them met.
+"""Interrupts a run at a chosen effect call.
 
-An effect call is a call of the operator that changes something: a write to the API server (events and Leases aside) or
-a request that changes something to Patroni. :class:`Meeting` counts them; at the one that it was told to meet it does
-what it was told to.
+An effect call changes something: a write to the API server, except events and Leases, or a changing request to Patroni.
+:class:`Meeting` counts them and injects one of these faults at the chosen call:
 
-``dies before``  the call has no effect, and nothing of the operator runs on
-``dies after``   the call has its effect, and nothing of the operator runs on; it never hears the answer
-``cut before``, ``cut after``  the connection breaks, the operator goes on
-``409``, ``429``, ``500``, ``503``  the answer, without effect; the operator goes on
+* ``dies before``: the call has no effect, and the operator stops.
+* ``dies after``: the call has its effect, and the operator stops without seeing the response.
+* ``cut before``, ``cut after``: the connection breaks, and the operator continues.
+* ``409``, ``429``, ``500``, ``503``: this response without an effect, and the operator continues.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ FOREVER = 3600.0
 
 @dataclass
 class _Wall(Rule):
-    """From now on nothing that the dead operator has sent, or sends, has an effect or an answer."""
+    """Blocks all pending and later requests of the dead operator."""
 
     def fits(self, target: Target) -> bool:
         return True
@@ -68,7 +67,7 @@ class Meeting(Rule):
         return self.meets(self.asked)
 
     def meets(self, effect: str) -> bool:
-        """Count one effect; whether it is the one."""
+        """Count one effect. True if it is the chosen one."""
         self.effects.append(effect)
         met = len(self.effects) == self.at
         if met and self.what.startswith("dies"):
@@ -77,7 +76,7 @@ class Meeting(Rule):
         return met
 
     def patroni(self, call: str) -> str:
-        """For :class:`crash.patroni.PatroniStub`: what to do with a request that changes something."""
+        """Tell :class:`crash.patroni.PatroniStub` how to treat a changing request."""
         if self.dead.is_set():
             return "before"
         if not self.meets(call):

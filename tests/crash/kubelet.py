@@ -21,7 +21,10 @@ _NET = 128 + os.getpid() % 120
 
 
 class Kubelet:
-    """``groups``: namespace/cluster → what its members agree on. ``database``: what all pods lead to, if anything."""
+    """A node for pods without processes. ``groups`` maps namespace/cluster to the members' shared state.
+
+    ``database`` is the server behind all pods, if there is one.
+    """
 
     def __init__(self) -> None:
         self.groups: dict[tuple[str, str], Group] = {}
@@ -83,7 +86,7 @@ class Kubelet:
                 await self.database.close(address)
 
     def upgrade(self, namespace: str, cluster: str, version: str) -> None:
-        """All members serve another version, or the same one with the data of another moment."""
+        """Switch all members to another version, or to the data of another point in time."""
         self.groups[namespace, cluster].version = int(version)
 
     def annotate(self, namespace: str, pod: str, annotations: Mapping[str, str]) -> None:
@@ -97,7 +100,7 @@ class Kubelet:
         namespace = next(place for (place, _), one in self.groups.items() if one is group)
         for name in group.members:
             role = "master" if name == group.leader else "replica"
-            # Patroni writes its state there as well, which tells everybody that something changed.
+            # Patroni also writes its state there, which notifies all watchers.
             told = {"status": f'{{"state":"running","timeline":{group.timeline},"restarts":{len(group.restarts)}}}'}
             with contextlib.suppress(Status):
                 change = {"metadata": {"labels": {"spilo-role": role}, "annotations": told}}

@@ -1,9 +1,9 @@
-"""Patroni's REST API for pods without processes: a small real HTTP server that listens at every pod's address.
+"""A stand-in for Patroni's REST API: a small HTTP server that listens at every pod's address.
 
-A stand-in, and only that: it answers what the operator asks (``/cluster``, ``/config``, ``/patroni``, ``/switchover``,
-``/restart``) from a few facts per cluster, at once and without PostgreSQL. It is here because a thousand runs with real
-Patroni would take days; what real ones do is proved by ``tests/e2e``. Its refusals are Patroni's (412 for a wrong
-leader, 503 for a restart that is not pending), because the operator's preconditions lean on them.
+It answers ``/cluster``, ``/config``, ``/patroni``, ``/switchover`` and ``/restart`` immediately from a few facts per
+cluster. A thousand runs with real Patroni would take days, so ``tests/e2e`` covers the real one. It refuses requests as
+Patroni does (412 for a wrong leader, 503 for a restart that is not pending), because the operator's preconditions rely
+on that.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Member:
 
 @dataclass
 class Group:
-    """The members of one cluster and what they agree on."""
+    """The members of one cluster and their shared state."""
 
     dynamic: dict[str, Any]
     members: dict[str, Member] = field(default_factory=dict)
@@ -42,7 +42,7 @@ class Group:
     switchovers: list[str] = field(default_factory=list)
     restarts: list[str] = field(default_factory=list)
     behind: int = 0
-    """So many more answers about the cluster are from before a restart was pending: Patroni has not heard it yet."""
+    """The number of later responses that do not show the pending restart yet."""
 
     @property
     def connections(self) -> str:
@@ -87,7 +87,7 @@ Interruption = Callable[[str], str]
 
 
 class PatroniStub:
-    """All groups. ``changed`` is called when the leader of a group changed."""
+    """Serves all groups. ``changed`` is called when a group's leader changes."""
 
     def __init__(self, changed: Callable[[Group], None]) -> None:
         self._changed = changed
@@ -125,7 +125,7 @@ class PatroniStub:
         address = request.transport.get_extra_info("sockname")[0]
         group, name = self._groups[address]
         if request.method == "GET":
-            return self._look(request.path, group, name)
+            return self._get(request.path, group, name)
         body = await request.json()
         what = f"{request.method} {request.path}"
         when = self.interrupt(what)
@@ -136,7 +136,7 @@ class PatroniStub:
             await asyncio.sleep(3600)
         return answer
 
-    def _look(self, path: str, group: Group, name: str) -> web.Response:
+    def _get(self, path: str, group: Group, name: str) -> web.Response:
         if path == "/config":
             return web.json_response(group.dynamic)
         if path == "/patroni":

@@ -1,7 +1,7 @@
-"""The programs that the operator starts in a database pod, for pods without processes.
+"""Stand-ins for the programs that the operator starts in a database pod.
 
-A stand-in like :mod:`crash.patroni`: the program that upgrades a member or takes it back to a moment is done at once,
-and says so on its pod, as ``pgherd_instance.upgrade`` does. What the real one does is proved by ``tests/instance``.
+An upgrade or a restore in place finishes immediately and reports this on its pod, as ``pgherd_instance.upgrade`` does.
+``tests/instance`` covers the real programs.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pgherd.facts.upgrades import REPORT
 
 
 class Done:
-    """A command that has ended well, without a word."""
+    """A command that succeeded without output."""
 
     async def write(self, data: bytes) -> None: ...
 

@@ -14,10 +14,10 @@ Change = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class Scenario:
-    """``start`` is the spec of the start, empty when there is none; ``leader`` the ordinal that leads there.
+    """One change of a cluster. ``start`` is the initial spec, if any, and ``leader`` the ordinal that leads at first.
 
-    ``change`` is applied to it, or it is created with, or deleted when it is None. ``action``: a ``PostgresOperation``
-    that a person asks for. ``asleep``: the cluster was put to sleep before.
+    ``change`` updates or creates the cluster, and None deletes it. ``action`` is a ``PostgresOperation`` to request.
+    ``asleep`` means that the cluster starts hibernated.
     """
 
     name: str
@@ -30,7 +30,7 @@ class Scenario:
     asleep: bool = False
 
     async def prepare(self, run: Run) -> None:
-        """The settled start, and then the wish."""
+        """Settle the initial state, then request the change."""
         if self.start:
             run.create(**self.start)
             await run.operate(run.settled)
@@ -99,7 +99,7 @@ SCENARIOS = {
         Scenario("wake", {"hibernated": None}, TWO, asleep=True),
         Scenario("certificate", {"enableServerCertificate": True}, TWO),
         Scenario("scale with a pooler", {**THREE, "connectionPooler": {"numberOfInstances": 3}}, POOLED),
-        # First the pods, then the service, then what it has left; and the other way round.
+        # First the pods, then the Service, then the unused objects. The way back is in reverse order.
         Scenario("pooler beside PostgreSQL", {"connectionPooler": {"sidecar": True}}, POOLED),
         Scenario("pooler in pods of its own", {"connectionPooler": {"sidecar": False}}, BESIDE),
         Scenario("new user", {"users": {"later": []}}, TWO),

@@ -1,10 +1,9 @@
-"""The whole operator in process, on a localkube whose pods are not processes.
+"""The whole operator in one process, on a localkube whose pods have no processes.
 
-Real: the operator (informers, queue, controller, planner, executors, status and events, HTTP clients), localkube's API
-server, StatefulSet controller, claims and garbage collection. Stubbed: the node and Patroni (:mod:`crash.kubelet`,
-:mod:`crash.patroni`). Where roles matter a real PostgreSQL stands behind the pods (:mod:`crash.database`); otherwise
-there is none (``enable_database_access`` is off). The operator's pauses are shortened fiftyfold, its election is left
-out.
+The operator, localkube's API server, the StatefulSet controller, claims and garbage collection are real. The node and
+Patroni are stand-ins (:mod:`crash.kubelet`, :mod:`crash.patroni`). Where roles matter, the pods lead to a real
+PostgreSQL (:mod:`crash.database`). Otherwise ``enable_database_access`` is off. The operator's delays are fifty times
+shorter, and it skips leader election.
 """
 
 from __future__ import annotations
@@ -129,7 +128,7 @@ class Run:
     stale: list[Rule] = field(default_factory=list)
     timing: Timing = field(default_factory=lambda: Timing(first_backoff=0.02, longest_backoff=0.2))
 
-    # --- what a person does
+    # --- actions of a user
 
     def create(self, **spec: Any) -> None:
         body = {
@@ -152,15 +151,15 @@ class Run:
         self.stage.cluster.api.delete(RESOURCES, self.namespace, NAME)
 
     def ask(self, action: str, **arguments: str) -> None:
-        """For an operation, by its resource."""
+        """Request an operation by creating its resource."""
         spec = {"cluster": NAME, "action": action, "arguments": arguments}
         metadata = {"name": "wish", "namespace": self.namespace}
         self.stage.cluster.api.create(OPERATIONS, {"metadata": metadata, "spec": spec})
 
     def operation(self) -> Mapping[str, Any]:
         """The status of that operation."""
-        wish = self.stage.cluster.api.get(OPERATIONS, self.namespace, "wish")
-        return {"phase": "", **wish.get("status", {})}
+        request = self.stage.cluster.api.get(OPERATIONS, self.namespace, "wish")
+        return {"phase": "", **request.get("status", {})}
 
     def lead(self, name: str) -> None:
         """A failover: Patroni's own decision."""
@@ -168,10 +167,10 @@ class Run:
         self.group.timeline += 1
         self.stage.kubelet.label(self.group)
 
-    # --- what the API server and the network do
+    # --- faults of the API server and the network
 
     def disturb(self, action: Action, **fields: Any) -> None:
-        """A fault that stands in all that follows."""
+        """Add a fault that lasts for the rest of the run."""
         self.disturbed.append(Rule(action, verb="watch", namespace=self.namespace, **fields))
 
     def often(self) -> None:
@@ -182,7 +181,7 @@ class Run:
         return max(int(one["metadata"]["resourceVersion"]) for kind in KINDS for one in self.list(kind))
 
     def forget(self) -> None:
-        """Take the cluster away, so that later runs have less beside them."""
+        """Remove the cluster, so that later runs have fewer objects to watch."""
         for kind in KINDS:
             for one in self.list(kind):
                 where = (self.namespace, one["metadata"]["name"])
@@ -211,7 +210,7 @@ class Run:
         return self.meeting.effects
 
     async def _incarnation(self, done: Callable[[], bool]) -> bool:
-        """From start to the end (True) or to death (False)."""
+        """Run one operator. True if it finished, False if it died."""
         assert self.meeting is not None
         self.starts += 1
         self.queue = self.caches = None
@@ -275,21 +274,21 @@ class Run:
             if done() and before == self._versions() and not (len(queue) or queue.busy):
                 return
 
-    # --- what there is
+    # --- observed state
 
     def settled(self) -> bool:
-        """The resource says that all is as wanted."""
+        """True if the resource reports the desired state."""
         resource = self.find(RESOURCES, NAME)
         status = (resource or {}).get("status") or {}
         states = {one["type"]: one["status"] for one in status.get("conditions") or ()}
-        wanted = resource["spec"]["numberOfInstances"] if resource and not resource["spec"].get("hibernated") else 0
+        desired = resource["spec"]["numberOfInstances"] if resource and not resource["spec"].get("hibernated") else 0
         return (
             resource is not None
             and status.get("PostgresClusterStatus") == "Running"
             and status.get("observedGeneration") == resource["metadata"]["generation"]
             and states.get("Progressing") == "False"
             and states.get("Degraded") == "False"
-            and len(self.members()) == wanted
+            and len(self.members()) == desired
         )
 
     def settled_again(self) -> Callable[[], bool]:
@@ -338,8 +337,10 @@ class Run:
         return self.stage.kubelet.groups[self.namespace, NAME]
 
     def picture(self) -> dict[str, str]:
-        """All fields of all objects, without what two runs may differ in: identities, times, addresses, passwords, the
-        leader. Path → JSON of the value."""
+        """Return path → JSON value for all fields of all objects.
+
+        Values that may differ between runs are omitted: identities, times, addresses, passwords and the leader.
+        """
         found: dict[str, str] = {}
         for kind in KINDS:
             for one in self.members() if kind == "pods" else self.list(kind):
@@ -364,7 +365,7 @@ def _flatten(path: str, value: Any, found: dict[str, str]) -> None:
         for key, below in value.items():
             _flatten(f"{path}.{key}", below, found)
     elif "pgherd.io/" in path or "controller-revision-hash" in path or "last-major-upgrade" in path:
-        found[path] = "a digest"  # of what holds names of the run, or a time
+        found[path] = "a digest"  # these contain the run's names or a time
     else:
         found[path] = json.dumps(value, sort_keys=True)
 

@@ -1,4 +1,4 @@
-"""An address may belong to a pod of another cluster by now: what it says is no answer, and it is told nothing."""
+"""An address may now belong to a pod of another cluster. Its responses are ignored, and it gets no commands."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def theirs() -> AsyncIterator[Group]:
     await stub.stop()
 
 
-async def test_no_word_of_another_cluster_counts(theirs: Group) -> None:
+async def test_responses_of_another_cluster_are_ignored(theirs: Group) -> None:
     body = b'{"metadata": {"name": "ours-0"}, "status": {"phase": "Running", "podIP": "%s"}}' % HERE.encode()
     pods = [decoding.decode(Pod, body)]
     async with aiohttp.ClientSession() as http:

@@ -21,7 +21,7 @@ from crash.stage import RESOURCES, Run, Stage, passwords, stage
 EVERYTHING = os.environ.get("PGHERD_CRASH") == "all"
 INTERRUPTIONS = ("dies before", "dies after", "cut before", "cut after", "409", "429", "500", "503")
 FEW = {"dies before": 1, "dies after": 1}
-"""How many calls of a scenario an ordinary run meets."""
+"""The number of calls per scenario at which an ordinary run injects a fault."""
 
 pytestmark = pytest.mark.timeout(3600)
 
@@ -43,10 +43,10 @@ def points(total: int, what: str, name: str) -> Iterator[int]:
         yield (first + index * max(1, total // count)) % total + 1
 
 
-def differences(is_: Mapping[str, str], wanted: Mapping[str, str]) -> list[str]:
-    """Where two pictures differ."""
-    paths = sorted(is_.keys() | wanted.keys())
-    return [f"{path}: {is_.get(path)} ≠ {wanted.get(path)}" for path in paths if is_.get(path) != wanted.get(path)]
+def differences(is_: Mapping[str, str], desired: Mapping[str, str]) -> list[str]:
+    """Return the differences between two snapshots."""
+    paths = sorted(is_.keys() | desired.keys())
+    return [f"{path}: {is_.get(path)} ≠ {desired.get(path)}" for path in paths if is_.get(path) != desired.get(path)]
 
 
 async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0) -> tuple[Run, list[str]]:
@@ -68,12 +68,12 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
 async def test_interrupted_anywhere(platform: Stage, name: str, what: str) -> None:
     scenario = SCENARIOS[name]
     run, effects = await perform(platform, scenario)
-    wanted = run.picture()
+    desired = run.picture()
     assert len(effects) > 1
     for at in points(len(effects), what, name):
         run, met = await perform(platform, scenario, what, at)
         where = f"{name}: {what} {at} ({met[at - 1] if at <= len(met) else 'not met'})"
-        assert differences(run.picture(), wanted) == [], where
+        assert differences(run.picture(), desired) == [], where
         run.forget()
 
 
@@ -85,7 +85,7 @@ async def test_a_start_with_nothing_to_do_writes_nothing(platform: Stage) -> Non
 
 
 async def test_patroni_that_hears_of_it_later_than_we_do(platform: Stage) -> None:
-    """A member writes what it waits for on its pod: we are woken, ask the leader, and it does not know of it yet."""
+    """A member records a pending restart on its pod. That triggers a pass before the leader knows of the restart."""
     run = platform.run()
     run.create()
     await run.operate(run.settled)
@@ -107,7 +107,7 @@ async def test_patroni_that_hears_of_it_later_than_we_do(platform: Stage) -> Non
 
 
 async def test_a_new_operator_that_is_shown_the_past(platform: Stage) -> None:
-    """Its first lists come from a server that lags behind: nothing that was done is done again or undone."""
+    """The first lists come from a lagging server. No step is repeated or undone."""
     run = platform.run()
     run.create(numberOfInstances=3)
     old = run.revision()
@@ -116,10 +116,10 @@ async def test_a_new_operator_that_is_shown_the_past(platform: Stage) -> None:
     run.lead("acid-demo-2")
     run.change(numberOfInstances=1)
     await run.operate(run.settled)
-    wanted, drawn = run.picture(), passwords(run)
+    desired, drawn = run.picture(), passwords(run)
     for revision in (old, half):
         await run.operate(run.settled_again(), stale=revision)
-        assert differences(run.picture(), wanted) == []
+        assert differences(run.picture(), desired) == []
         assert passwords(run) == drawn
     assert platform.watcher.violations == []
 
@@ -153,7 +153,7 @@ async def test_no_write_is_repeated_because_its_event_is_late(platform: Stage) -
 
 @pytest.mark.parametrize("resource", ["pods", "statefulsets.apps", "secrets", RESOURCES])
 async def test_lost_events_cost_time_only(platform: Stage, resource: str) -> None:
-    """Every third event of a kind never arrives; what is listed now and then makes up for it."""
+    """Every third event of a kind is lost. Periodic lists make up for it."""
     run = platform.run()
     run.disturb("drop-events", resource=resource, nth=3, times=4)
     run.often()

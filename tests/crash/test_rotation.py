@@ -27,7 +27,7 @@ SECRET = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 
 @dataclass(frozen=True)
 class Case:
-    """``keeps``: the role keeps its name, and its former password is refused from some moment on."""
+    """One kind of rotation. With ``keeps``, the role keeps its name and its previous password stops working."""
 
     spec: str
     role: str
@@ -85,7 +85,7 @@ async def watch(run: Run, gate: Gate, role: str, refused: list[str]) -> None:
 
 
 async def rotate(platform: Stage, gate: Gate, case: Case, at: int = 0) -> list[str]:
-    """From a settled cluster to one with a new password; the operator dies before effect ``at``."""
+    """Rotate the password of a settled cluster. The operator dies before effect ``at``."""
     gate.clean()
     run = platform.run(enable_database_access=True)
     known = {"username": "postgres", "password": SUPERUSER_PASSWORD.reveal()}
@@ -95,7 +95,7 @@ async def rotate(platform: Stage, gate: Gate, case: Case, at: int = 0) -> list[s
     platform.cluster.api.create("secrets", body)
     run.create(**{case.spec: [case.role]})
     await run.operate(run.settled)
-    former = credential(run, case.role)
+    previous = credential(run, case.role)
     run.ask("Rotate")
     refused: list[str] = []
     client = asyncio.create_task(watch(run, gate, case.role, refused))
@@ -106,10 +106,10 @@ async def rotate(platform: Stage, gate: Gate, case: Case, at: int = 0) -> list[s
     place = f"{case} before {at}: {effects[at - 1] if at else ''}"
     present = credential(run, case.role)
     assert present.keys() == {"username", "password", "nextRotation"}, place
-    assert present["password"] != former["password"], place
-    assert (present["username"] == former["username"]) is case.keeps, place
+    assert present["password"] != previous["password"], place
+    assert (present["username"] == previous["username"]) is case.keeps, place
     assert await logs_in(gate, present), place
-    assert await logs_in(gate, former) is not case.keeps, place
+    assert await logs_in(gate, previous) is not case.keeps, place
     assert case.keeps or not refused, place
     run.forget()
     return effects

@@ -1,10 +1,10 @@
-"""The invariants, watched all the way through a run, from the API server's own events.
+"""Invariants that are checked throughout a run, from the API server's events.
 
-* Of a cluster that is not going away, at most one member is missing at a time, once all were there.
-* The member that leads is not ended while others exist, unless it handed over before.
-* A claim goes only with its cluster, and after the pods.
+* Once a cluster is complete, at most one member is missing at a time, unless the cluster is being deleted.
+* The leader is not stopped while other members exist, unless it switched over first.
+* A claim is deleted only with its cluster, and after the pods.
 * The content of a Secret never changes.
-* A pod that is recreated comes back from the template that is wanted.
+* A recreated pod uses the desired template.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ class Watcher:
     async def run(self, api: Api) -> None:
         self._api = api
         async for event in api.watch(RESOURCES, "pods", "persistentvolumeclaims", "secrets"):
-            self._look(event)
+            self._observe(event)
 
-    def _look(self, event: Event) -> None:
+    def _observe(self, event: Event) -> None:
         metadata = event.object["metadata"]
         cluster = (metadata["namespace"], (metadata.get("labels") or {}).get("cluster-name", ""))
         match event.resource:

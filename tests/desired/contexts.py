@@ -13,7 +13,7 @@ from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.facts.secret import Secret
 
-#: What the reference's sample configuration sets beside the defaults (spec objects 17).
+# The options that the Zalando sample configuration changes from the defaults (spec objects 17).
 SAMPLE: Mapping[str, Any] = {
     "enable_master_load_balancer": False,
     "default_cpu_request": "100m",
@@ -76,6 +76,6 @@ def context(
         postgresql=parse_postgresql(resource or manifest()), config=configuration(**(options or {})), **facts
     )
     credentials = {
-        wanted.role: Credential(username=wanted.role, password=Secret(PASSWORD)) for wanted in role_secrets(bare)
+        desired.role: Credential(username=desired.role, password=Secret(PASSWORD)) for desired in role_secrets(bare)
     }
     return replace(bare, credentials={**credentials, **bare.credentials})

@@ -38,7 +38,7 @@ def _read(version: str, file: str) -> Any:
 
 
 def schema_errors(manifest: dict[str, Any], version: str) -> list[str]:
-    """Return what is illegal in a manifest, each with its place."""
+    """Return the schema violations of a manifest, each with its path."""
     if manifest["kind"] in FOREIGN:
         return []
     validator = _validator(version, manifest["apiVersion"], manifest["kind"])

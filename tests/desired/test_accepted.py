@@ -23,10 +23,10 @@ from pgherd.desired.network.endpoints import desired_adopted
 from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts import fingerprint
 
-# One after the other: a port of a node that one test gives to a service is taken for the others.
+# The tests run in sequence, because a node port that one test uses is unavailable to the others.
 pytestmark = pytest.mark.xdist_group("accepted")
 
-#: A template with an unknown placeholder, which stays, gives names that Kubernetes refuses; a person shall see that.
+# An unknown placeholder stays in a template, and Kubernetes refuses the resulting names. Users should see that.
 REFUSED = {"secret_name_template"}
 
 PLURALS = {

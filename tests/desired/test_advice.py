@@ -23,13 +23,13 @@ CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": Fals
 
 
 def remarks(document: dict[str, Any], config: OperatorConfiguration) -> list[tuple[str, str]]:
-    """Path and sentence of what ``pgherd validate`` warns of."""
+    """Return the path and message of each warning of ``pgherd validate``."""
     result = findings(Document(document, {}), config)
     assert result.faults == ()
     return [(fault.path, str(fault)) for fault in (*result.skipped, *result.remarks)]
 
 
-def test_the_minimal_manifest_deserves_no_word() -> None:
+def test_the_minimal_manifest_has_no_warnings() -> None:
     assert remarks(minimal(), CONFIG) == []
 
 
@@ -98,7 +98,7 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
         ({"init_containers": [CONTAINER]}, {}, "spec.init_containers"),
     ],
 )
-def test_what_deserves_a_word(spec: dict[str, Any], options: dict[str, Any], path: str) -> None:
+def test_manifests_with_warnings(spec: dict[str, Any], options: dict[str, Any], path: str) -> None:
     config = overridden(CONFIG, options)
     assert [place for place, _ in remarks(minimal(**spec), config)] == [path]
     assert check_postgresql(parse_postgresql(minimal(**spec)), config) == []

@@ -1,4 +1,4 @@
-"""Fields and options in combination: whatever meets, the manifests are legal, unambiguous and always the same."""
+"""Any combination of fields and options gives valid, unambiguous and deterministic manifests."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pgherd.desired.unhandled import unhandled_fields
 #: Keys of the lists that server-side apply merges: an item with the same key twice is refused.
 KEYS = {"env": "name", "volumeMounts": "mountPath", "containers": "name", "initContainers": "name", "volumes": "name"}
 
-#: What the variations of these facts need, whichever of them meet.
+# Prerequisites of the variations of these facts, in any combination.
 FACTS = {"pod_secret_keys": ["A"], "pod_configmap": {"A": "1"}, "backup_secret_keys": ["A"], "statefulset_exists": True}
 
 
@@ -84,7 +84,7 @@ def test_every_mount_has_a_volume(ctx: Context) -> None:
 @given(combinations())
 def test_every_secret_that_a_pod_reads_is_made(ctx: Context) -> None:
     """Covers only the roles of this cluster; a clone's source has its own."""
-    made = {wanted.name for wanted in role_secrets(ctx) if wanted.namespace == ctx.namespace}
+    made = {desired.name for desired in role_secrets(ctx) if desired.namespace == ctx.namespace}
     for child in desired_children(ctx):
         if child["kind"] in ("StatefulSet", "Deployment", "CronJob"):
             for _, variables in lists(child):

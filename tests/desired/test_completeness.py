@@ -13,7 +13,7 @@ from golden.files import load
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.spec import PostgresqlSpec
 
-#: Fields that change no object: what happens inside the database, with volumes of a cloud, in time, or removed ones.
+# Fields that change no object: they affect the database, cloud volumes or timing, or were removed.
 FIELDS_WITHOUT_OBJECT = {
     "databases",
     "max_size",

@@ -19,7 +19,7 @@ from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
 
-#: What a fresh cluster of the minimal manifest reports.
+# The configuration that a new cluster of the minimal manifest reports.
 FRESH: dict[str, Any] = {
     "ttl": 30,
     "loop_wait": 10,
@@ -87,7 +87,7 @@ def test_patroni_settings(patroni: dict[str, Any], expected: dict[str, Any]) -> 
     ],
 )
 def test_quorum_is_synchronous_with_every_patroni(version: str, before: Any, after: Any) -> None:
-    """Patroni 3 reads the word as false: commits would wait for no replica."""
+    """Patroni 3 reads this value as false, so commits would wait for no replica."""
     ctx = replace(context(manifest(patroni={"synchronous_mode": "quorum"}), {}), patroni_version=version)
     live = {**FRESH, "synchronous_mode": before}
     assert applied(live, configuration_patch(ctx, live))["synchronous_mode"] == after
@@ -107,7 +107,7 @@ def test_synchronous_mode_that_the_manifest_does_not_mention_is_left_alone() -> 
 SETTINGS = frozenset({"synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "ttl", "pg_hba"})
 
 
-def test_a_setting_that_left_the_manifest_goes_back_to_where_it_was() -> None:
+def test_a_setting_that_left_the_manifest_is_reset() -> None:
     live = {
         **FRESH,
         "synchronous_mode": True,
@@ -135,12 +135,12 @@ def test_failsafe_mode_of_the_configuration() -> None:
 
 
 def test_only_parameters_of_the_dynamic_configuration_are_compared() -> None:
-    wanted = parameters(max_connections="200", shared_buffers="1GB", log_statement="ddl")
-    assert patch(wanted) == {"postgresql": {"parameters": {"max_connections": "200", "log_statement": "ddl"}}}
+    desired = parameters(max_connections="200", shared_buffers="1GB", log_statement="ddl")
+    assert patch(desired) == {"postgresql": {"parameters": {"max_connections": "200", "log_statement": "ddl"}}}
 
 
 @pytest.mark.parametrize(
-    ("live", "wanted", "same"),
+    ("live", "desired", "same"),
     [
         (100, "100", True),
         (1.0e10, "10000000000", True),
@@ -154,9 +154,9 @@ def test_only_parameters_of_the_dynamic_configuration_are_compared() -> None:
         (None, "1", False),
     ],
 )
-def test_parameters_are_compared_by_value(live: Any, wanted: str, same: bool) -> None:
+def test_parameters_are_compared_by_value(live: Any, desired: str, same: bool) -> None:
     effective = {**FRESH, "postgresql": {"parameters": {"x": live}}}
-    assert patch(parameters(x=wanted), effective) == ({} if same else {"postgresql": {"parameters": {"x": wanted}}})
+    assert patch(parameters(x=desired), effective) == ({} if same else {"postgresql": {"parameters": {"x": desired}}})
 
 
 def test_a_dropped_parameter_is_reset_only_when_it_is_known_to_be_ours() -> None:
@@ -168,7 +168,7 @@ def test_a_dropped_parameter_is_reset_only_when_it_is_known_to_be_ours() -> None
     assert kept == {}
 
 
-def test_a_dropped_parameter_goes_back_to_what_the_image_began_with() -> None:
+def test_a_dropped_parameter_returns_to_the_default_of_the_image() -> None:
     """Removing ``archive_mode: "off"`` from a manifest must not leave a cluster without an archive."""
     live = {**FRESH, "postgresql": {"parameters": {"archive_mode": "off", "work_mem": "8MB"}}}
     dropped = Keys(parameters=frozenset({"archive_mode", "work_mem"}))
@@ -207,7 +207,7 @@ def test_slots() -> None:
     assert patch(spec, {**FRESH, "slots": {"cdc": SLOT, "foreign": {"type": "physical"}}}) == {}
 
 
-def test_a_changed_slot_loses_the_properties_that_are_not_wanted() -> None:
+def test_a_changed_slot_loses_removed_properties() -> None:
     spec = {"patroni": {"slots": {"cdc": {"type": "physical"}}}}
     expected = {"slots": {"cdc": {"database": None, "plugin": None, "type": "physical"}}}
     assert patch(spec, {**FRESH, "slots": {"cdc": SLOT}}) == expected
@@ -227,7 +227,7 @@ def test_streams_need_slots_and_logical_wal() -> None:
     }
 
 
-def test_streams_that_go_leave_the_wal_level() -> None:
+def test_removing_streams_keeps_the_wal_level() -> None:
     """Going back would restart every member, and saves next to nothing."""
     live = {"postgresql": {"parameters": {"wal_level": "logical"}}}
     dropped = Keys(parameters=frozenset({"wal_level"}))
@@ -255,10 +255,10 @@ SLOTS = st.dictionaries(NAMES, st.dictionaries(st.sampled_from(["type", "databas
     st.dictionaries(NAMES, st.one_of(st.text(max_size=5), st.integers(), st.booleans(), st.none())),
 )
 def test_a_patch_says_all_at_once(
-    patroni: dict[str, Any], wanted: dict[str, str], live_slots: dict[str, Any], live: dict[str, Any]
+    patroni: dict[str, Any], desired: dict[str, str], live_slots: dict[str, Any], live: dict[str, Any]
 ) -> None:
-    """Applying the patch and asking again gives nothing, whatever was there before."""
+    """After applying the patch no difference remains, for any previous configuration."""
     effective = {**deepcopy(FRESH), "slots": live_slots, "postgresql": {"parameters": live}}
-    spec = {"patroni": patroni, **parameters(**wanted)}
+    spec = {"patroni": patroni, **parameters(**desired)}
     once = applied(effective, patch(spec, effective))
     assert patch(spec, once) == {}

@@ -21,7 +21,7 @@ def refused(spec: dict[str, Any], options: dict[str, Any] | None = None, **facts
         desired_children(context(manifest(**spec), options, **facts))
     assert caught.value.subject == "postgresql pg-demo/acid-demo"
     [fault] = caught.value.faults
-    assert fault.cure
+    assert fault.fix
     return fault.path
 
 
@@ -107,7 +107,7 @@ def reasons(spec: dict[str, Any], options: dict[str, Any] | None = None) -> list
         ({"enableShmVolume": False}, {}, "ShmVolumeStays"),
     ],
 )
-def test_told(spec: dict[str, Any], options: dict[str, Any], reason: str) -> None:
+def test_faults_are_reported(spec: dict[str, Any], options: dict[str, Any], reason: str) -> None:
     assert reasons(spec, options) == [reason]
 
 

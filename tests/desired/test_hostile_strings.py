@@ -1,4 +1,4 @@
-"""Strings that mean something to a shell, YAML, JSON or Kubernetes stay data, wherever they stand."""
+"""Strings with a meaning in a shell, YAML, JSON or Kubernetes remain plain data in every field."""
 
 from __future__ import annotations
 

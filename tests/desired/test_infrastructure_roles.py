@@ -58,7 +58,7 @@ def test_a_configmap_beside_the_secret_adds_and_wins() -> None:
     }
 
 
-def test_what_is_incomplete_is_named_and_holds_nothing_back() -> None:
+def test_an_incomplete_role_is_named_and_blocks_nothing() -> None:
     config = configuration(
         infrastructure_roles_secrets=[ONE, {**ONE, "secretname": "missing"}, {**ONE, "secretname": "good"}]
     )
@@ -104,18 +104,18 @@ def test_they_become_roles_with_a_secret() -> None:
         "Bad-": InfrastructureRole(password=Secret("z")),
     }
     ctx = context(manifest(users={"app": ["superuser"]}), infrastructure_roles=roles)
-    wanted = desired_roles(ctx)
-    robot = wanted.roles["robot"]
+    desired = desired_roles(ctx)
+    robot = desired.roles["robot"]
     assert (robot.origin, robot.flags, robot.member_of, robot.settings) == (
         RoleOrigin.INFRASTRUCTURE,
         frozenset({"CREATEDB", "LOGIN"}),
         ("g",),
         {"a": "b"},
     )
-    assert wanted.roles["app"].origin is RoleOrigin.INFRASTRUCTURE, "it outranks the manifest"
-    assert wanted.roles["app"].flags == {"LOGIN"}
-    assert wanted.roles["postgres"].origin is RoleOrigin.SYSTEM
-    assert [str(fault).partition(";")[0] for fault in wanted.faults] == ["infrastructure role Bad-: not a role name"]
+    assert desired.roles["app"].origin is RoleOrigin.INFRASTRUCTURE, "it outranks the manifest"
+    assert desired.roles["app"].flags == {"LOGIN"}
+    assert desired.roles["postgres"].origin is RoleOrigin.SYSTEM
+    assert [str(fault).partition(";")[0] for fault in desired.faults] == ["infrastructure role Bad-: not a role name"]
     assert [one.role for one in role_secrets(ctx) if one.origin is RoleOrigin.INFRASTRUCTURE] == [
         "Bad-",
         "app",

@@ -23,13 +23,13 @@ def test_clusters_with_long_names_share_no_cron_job() -> None:
 
 
 def test_a_cron_job_that_exists_keeps_its_name() -> None:
-    new, former = backup_job_names("acid-demo", make_cluster([LEADER], options=LONG_PREFIX).config)
+    new, previous = backup_job_names("acid-demo", make_cluster([LEADER], options=LONG_PREFIX).config)
     made = effects(plan([LEADER], spec=BACKUP, was={}, options=LONG_PREFIX), "logical backup")
     assert made == [f"create CronJob/{new}"]
 
     job = desired_backup_job(make_cluster([LEADER], spec=BACKUP, options=LONG_PREFIX).context)
     assert job is not None
-    live = {**job, "metadata": {**job["metadata"], "name": former, "uid": "a", "resourceVersion": "1"}}
+    live = {**job, "metadata": {**job["metadata"], "name": previous, "uid": "a", "resourceVersion": "1"}}
     around = {"options": LONG_PREFIX, "extra": [live]}
-    assert effects(plan([LEADER], spec=BACKUP, was={}, **around), "logical backup") == [f"apply CronJob/{former}"]
-    assert obsolete_children(make_cluster([LEADER], was={}, **around).context)[1].name == former
+    assert effects(plan([LEADER], spec=BACKUP, was={}, **around), "logical backup") == [f"apply CronJob/{previous}"]
+    assert obsolete_children(make_cluster([LEADER], was={}, **around).context)[1].name == previous

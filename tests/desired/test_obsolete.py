@@ -47,7 +47,7 @@ def test_a_person_s_role_keeps_the_secret_that_the_poolers_had() -> None:
     assert [name for kind, name in names(ctx) if kind == "Secret" and "credentials" in name] == []
 
 
-def test_what_was_made_carries_the_labels_by_which_it_goes() -> None:
+def test_created_objects_carry_the_labels_that_their_removal_needs() -> None:
     """Including an inherited label and labels of the configuration."""
     options = {"cluster_labels": {"a": "b"}, "inherited_labels": ["env"]}
     metadata = {"labels": {"env": "prod"}}
@@ -62,6 +62,6 @@ def test_what_was_made_carries_the_labels_by_which_it_goes() -> None:
 
 
 @given(combinations())
-def test_nothing_is_wanted_and_obsolete(ctx: Context) -> None:
-    wanted = {(child["kind"], child["metadata"]["name"]) for child in desired_children(ctx)}
-    assert wanted.isdisjoint(names(ctx))
+def test_nothing_is_both_desired_and_obsolete(ctx: Context) -> None:
+    desired = {(child["kind"], child["metadata"]["name"]) for child in desired_children(ctx)}
+    assert desired.isdisjoint(names(ctx))

@@ -1,4 +1,4 @@
-"""Warnings about parameters and Patroni's settings, compared with what Patroni makes of them."""
+"""Warnings about parameters and Patroni settings, compared with how Patroni treats them."""
 
 from __future__ import annotations
 

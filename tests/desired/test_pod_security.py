@@ -1,4 +1,4 @@
-"""Which pods are restricted, what a person hears about it, and what a real API server says to the pods."""
+"""Restricted pods: when they are used, the related warnings, and their admission by a real API server."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def test_root_is_an_error(ctx: Context, path: str) -> None:
         desired_statefulset(ctx)
     [fault] = caught.value.faults
     assert (fault.path, fault.value) == (path, "0")
-    assert "podSecurityRestricted" in fault.cure
+    assert "podSecurityRestricted" in fault.fix
 
 
 def test_options_that_lose_are_named_but_not_a_default() -> None:
@@ -106,7 +106,7 @@ def test_options_that_lose_are_named_but_not_a_default() -> None:
 
 
 @pytest.mark.parametrize("name", REFUSED)
-def test_what_a_manifest_asks_for_is_kept_and_told(name: str) -> None:
+def test_settings_of_a_manifest_are_kept_and_reported(name: str) -> None:
     fields, refused = REFUSED[name]
     container = {"name": "mine", "image": "i:1", **fields}
     ctx = restricted(initContainers=[container])
@@ -123,7 +123,7 @@ def test_a_root_container_of_the_manifest_still_starts_without_enforcement() -> 
     assert built["securityContext"] == {"runAsUser": 0, "runAsNonRoot": False}
 
 
-def test_a_volume_that_is_refused_is_told() -> None:
+def test_a_refused_volume_is_reported() -> None:
     asked = [{"name": "mine", "mountPath": "/mine", "volumeSource": {"hostPath": {"path": "/data"}}}]
     told = [notice.message for notice in advice(restricted(additionalVolumes=asked))]
     assert any("volume mine: hostPath" in message for message in told)

@@ -21,7 +21,7 @@ KINDS = {
 
 
 def named(part: Any) -> Iterator[tuple[str, str]]:
-    """Kind and name of whatever a pod template refers to and does not call optional."""
+    """Return the kind and name of each object that a pod template requires."""
     if isinstance(part, list):
         for item in part:
             yield from named(item)
@@ -67,7 +67,7 @@ SPEC: dict[str, Any] = {
 }
 
 
-def test_what_the_pod_template_refers_to() -> None:
+def test_references_of_the_pod_template() -> None:
     sidecars = [{"name": "three", "image": "three:1", "envFrom": [{"secretRef": {"name": "m"}}]}]
     ctx = context(manifest(**SPEC), {"sidecars": sidecars, "additional_secret_mount": "n"})
     own = {("Secret", secret.name) for secret in role_secrets(ctx)}

@@ -11,7 +11,7 @@ from patroni.postgresql import validator
 
 from pgherd.desired.patroni.server_parameters import KINDS, OF_RECOVERY, OTHER, parameter_fault
 
-os.umask(pg_perm.orig_umask)  # patroni closes to others whatever the process that imports it will write
+os.umask(pg_perm.orig_umask)  # importing patroni restricts the umask of the process
 OLDEST = 120000
 NONE = CaseInsensitiveSet()
 
@@ -52,5 +52,5 @@ def test_the_fix_is_what_was_meant(name: str, value: str, sentence: str) -> None
 
 
 @pytest.mark.parametrize(("name", "value"), [("pg_stat_statements.max", "x"), ("work_mem", "$(WORK_MEM)")])
-def test_what_is_decided_elsewhere_is_left_alone(name: str, value: str) -> None:
+def test_parameters_that_are_set_elsewhere_are_left_alone(name: str, value: str) -> None:
     assert parameter_fault("a", name, value) is None

@@ -72,7 +72,7 @@ def test_a_definition_that_is_none(text: str) -> None:
         desired_service_account(context(options={"pod_service_account_definition": text}))
 
 
-def test_without_a_mark_all_marks_of_ours_go() -> None:
+def test_without_a_mark_all_our_marks_are_removed() -> None:
     assert {tuple(one["metadata"]) for one in desired_adopted(context())} == {("name", "namespace")}
 
 

@@ -1,4 +1,4 @@
-"""Values that PostgreSQL can read and cannot start with, and what becomes of them in new and in running clusters."""
+"""Values that PostgreSQL parses but cannot start with, in new and in running clusters."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def spec(parameters: dict[str, str], **others: Any) -> dict[str, Any]:
         ({"ssl": "on"}, []),
     ],
 )
-def test_what_keeps_a_new_cluster_from_working_is_a_fault(parameters: dict[str, str], names: list[str]) -> None:
+def test_a_value_that_breaks_a_new_cluster_is_a_fault(parameters: dict[str, str], names: list[str]) -> None:
     document = manifest(**spec(parameters))
     assert [fault.path for fault in findings(Document(document, {})).faults] == [PATH + name for name in names]
     if names:
@@ -60,13 +60,13 @@ def test_what_keeps_a_new_cluster_from_working_is_a_fault(parameters: dict[str, 
 def test_an_unknown_time_zone_is_a_warning(zone: str, fix: str | None) -> None:
     """The image may know a newer one. A running cluster asks its primary."""
     found = findings(Document(manifest(**spec({"TimeZone": zone})), {}))
-    assert [fault.cure for fault in found.remarks] == ([fix] if fix else [])
+    assert [fault.fix for fault in found.remarks] == ([fix] if fix else [])
     assert found.faults == ()
 
 
 def test_segments_of_another_size_and_huge_pages_count() -> None:
     large = spec({"max_wal_size": "100MB"}, patroni={"initdb": {"wal-segsize": "64"}})
-    assert findings(Document(manifest(**large), {})).faults[0].cure == "write at least 128MB"
+    assert findings(Document(manifest(**large), {})).faults[0].fix == "write at least 128MB"
     pages = {"limits": {"memory": "512Mi", "hugepages-2Mi": "2Gi"}}
     assert not findings(Document(manifest(**spec({"shared_buffers": "2GB"}) | {"resources": pages}), {})).faults
 
@@ -79,16 +79,16 @@ def test_segments_of_another_size_and_huge_pages_count() -> None:
 def test_a_running_cluster_keeps_its_value_and_takes_over_the_rest(parameters: dict[str, str]) -> None:
     was, members = spec({"shared_buffers": "100MB", "work_mem": "4MB"}), [LEADER, REPLICA]
     assert lines(plan(members, spec=spec({"shared_buffers": "100MB", "work_mem": "4MB"} | parameters), was=was)) == []
-    wanted = spec({"shared_buffers": "100MB", "work_mem": "8MB"} | parameters)
-    assert lines(plan(members, spec=wanted, was=was), "configuration")[0].startswith(
+    desired = spec({"shared_buffers": "100MB", "work_mem": "8MB"} | parameters)
+    assert lines(plan(members, spec=desired, was=was), "configuration")[0].startswith(
         "patch dynamic configuration (postgresql.parameters.work_mem)"
     )
-    [fault] = make_cluster(members, spec=wanted, was=was).context.held_parameters
+    [fault] = make_cluster(members, spec=desired, was=was).context.held_parameters
     assert fault.path == PATH + next(iter(parameters))
-    assert fault.cure.startswith("the cluster keeps its current value")
+    assert fault.fix.startswith("the cluster keeps its current value")
 
 
-def test_what_is_in_the_pods_is_held_back_while_patroni_does_not_answer() -> None:
+def test_values_in_the_pods_are_held_back_while_patroni_does_not_answer() -> None:
     was, members = spec({"shared_buffers": "100MB"}), [LEADER, REPLICA]
     around = {"was": was, "patroni": "no route to the pod"}
     assert lines(plan(members, spec=spec({"shared_buffers": "900GB"}), **around), "pods") == []
@@ -103,7 +103,7 @@ def test_a_cluster_that_runs_with_such_a_value_is_left_as_it_is() -> None:
 
 @pytest.mark.parametrize("parameters", [{"max_wal_size": "24MB"}, {"shared_buffers": "900GB"}, {"ssl": "off"}])
 def test_a_replaced_statefulset_changes_no_pod_and_no_held_value(parameters: dict[str, str]) -> None:
-    """A larger ``spec.volume.size`` replaces the StatefulSet. For one pass only its pods tell what the cluster has."""
+    """A larger ``spec.volume.size`` replaces the StatefulSet. For one pass, only the pods show the current values."""
     usable, members = {"shared_buffers": "100MB", "max_wal_size": "1GB"}, [LEADER, REPLICA]
     replaced = ["StatefulSet/acid-demo"]
     for was in (usable, usable | parameters):

@@ -49,10 +49,10 @@ def dynamic_configuration(ctx: Context) -> dict[str, Any]:
 
 
 def difference(before: Any, after: Any, key: str = "") -> Any:
-    """Return what is new or different in ``after``, in the same shape, and :data:`GONE` for what vanished.
+    """Return the new and changed parts of ``after`` in the same shape, with :data:`GONE` for removed ones.
 
-    Members of a list are found by their name, so that an insertion does not move the others. Containers and volumes
-    also tell their order when the members changed.
+    List items are matched by name, so that an insertion does not move the others. If containers or volumes were added
+    or removed, their order is included.
     """
     if isinstance(before, dict) and isinstance(after, dict):
         found = {name: value for name, value in after.items() if name not in before}
@@ -74,7 +74,7 @@ def _named(value: Any) -> bool:
 
 
 def _name(item: Mapping[str, Any]) -> str | None:
-    """A volume may be mounted more than once, so a mount goes by its path."""
+    """Return the key of a list item. Mounts use their path, because a volume may be mounted more than once."""
     name: str | None = item.get("mountPath") or item.get("name") or item.get("metadata", {}).get("name")
     return name
 

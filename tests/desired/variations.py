@@ -1,7 +1,7 @@
-"""One variation for each field and option that changes an object, and for each pair that meets.
+"""One variation for each field and option that changes an object, and for each pair that interacts.
 
-A variation is (fields of the spec, options by leaf key, facts). What it changes, compared with the same cluster
-without it, is a golden file of its own: see ``test_variations.py``.
+A variation is (fields of the spec, options by leaf key, facts). Its difference from the same cluster without it is a
+golden file: see ``test_variations.py``.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _IRSA = {"irsa_role_arn": "arn:aws:iam::1:role/pg"}
 
 @dataclass(frozen=True)
 class Variation:
-    """``base`` is what it is compared with (a spec), for variations of something that is off by default."""
+    """One variation. ``base`` is the spec to compare with, for features that are off by default."""
 
     spec: Mapping[str, Any] = field(default_factory=dict)
     options: Mapping[str, Any] = field(default_factory=dict)

@@ -15,7 +15,7 @@ DOCUMENTS = sorted(folder.name for folder in SPECIFICATION.iterdir() if folder.i
 FOLDERS = ("src", "tests", "docs", "hack", "images", "benchmarks")
 SUFFIXES = {".py", ".md", ".sh", ".yaml"}
 
-# Words of a citation may stand on two lines of a comment.
+# A citation may span two lines of a comment.
 GAP = r"\s+(?:[#]:?\s+)?"
 NUMBER = r"(?:\d+(?:\.\d+)*|Q\d+|W-\d+)\b"
 CITATION = re.compile(rf"\b[Ss]pec{GAP}([a-z-]+){GAP}({NUMBER}(?:(?:,|{GAP}and|{GAP}to){GAP}{NUMBER})*)")
@@ -50,7 +50,7 @@ def complaints(text: str) -> Iterator[tuple[int, str]]:
 
 
 def citing_files() -> Iterator[Path]:
-    """All but the specification, whose pages cite themselves, the table of its quirks, and this file."""
+    """Return all files except the specification, the table of its quirks, and this file."""
     for folder in FOLDERS:
         for path in sorted((ROOT / folder).rglob("*")):
             if path.suffix in SUFFIXES and SPECIFICATION not in path.parents:

@@ -17,8 +17,8 @@ from pgherd.plan.comparison.managed_keys import MANAGED
 from pgherd.plan.comparison.template import CHANGE
 
 
-def test_the_former_operator_is_told_to_overlook_all_annotations() -> None:
-    """Else it replaces the StatefulSet."""
+def test_the_zalando_operator_is_configured_to_ignore_all_annotations() -> None:
+    """Otherwise it replaces the StatefulSet."""
     page = (ROOT / "docs/zalando/migrate.md").read_text(encoding="utf-8")
     (listed,) = re.findall(r"ignored_annotations: (\[[^]]*\])", page)
     of_statefulsets = {APPLIED, CHANGE, DECLARED, MANAGED, TAKEN_OVER, TEMPLATE_DIGEST}

@@ -1,4 +1,4 @@
-"""One platform for all tests of a worker that can share one; clusters are deleted by the tests that made them."""
+"""Platforms that the tests of one worker share. Each test deletes the clusters that it creates."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ LOG_TAIL = 60
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Before any fixture: nothing is started for a test that cannot run."""
-    wanted = [word for mark in item.iter_markers("needs") for word in mark.args]
-    if missing := sorted(set(wanted) - offered()):
+    desired = [word for mark in item.iter_markers("needs") for word in mark.args]
+    if missing := sorted(set(desired) - offered()):
         pytest.skip("needs " + "; ".join(NEEDS[word] for word in missing))
 
 
@@ -56,7 +56,7 @@ def shared() -> Iterator[Platform]:
 
 @pytest.fixture(scope="session")
 def machine() -> Iterator[Platform]:
-    """One more, for tests that kill it or configure it otherwise; with Patroni's state in Endpoints."""
+    """A separate platform for tests that kill or reconfigure it. Patroni's state is in Endpoints."""
     with platform({"kubernetes_use_configmaps": False, "kubernetes": {"enable_finalizers": True}}) as made:
         made.operator.start()
         yield made
@@ -75,7 +75,7 @@ def pair(machine: Platform) -> Cluster:
 
 @pytest.fixture(scope="session")
 def paper() -> Iterator[Platform]:
-    """For clusters of no members: what is said about clusters costs no cluster. Network policies are watched there."""
+    """A platform for clusters without members, which cost no processes. It watches network policies."""
     with platform({"kubernetes": {"enable_network_policies": False}}) as made:
         made.operator.start()
         yield made
@@ -83,7 +83,7 @@ def paper() -> Iterator[Platform]:
 
 @pytest.fixture(scope="session")
 def bare() -> Iterator[Platform]:
-    """With an operator that has the ClusterRole of the reference and no other right; event streams are installed."""
+    """A platform whose operator has only the Zalando operator's ClusterRole. Event streams are installed."""
     names = {"master_dns_name_format": "{cluster}.{namespace}.{hostedzone}"}
     with platform({"kubernetes": {"enable_finalizers": True}, "load_balancer": names}, reference_role) as made:
         path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{EVENT_STREAMS['metadata']['name']}"
@@ -94,7 +94,7 @@ def bare() -> Iterator[Platform]:
 
 @pytest.fixture(scope="session")
 def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
-    """Clusters of two members by name, made by the first test that takes them; every test leaves them well."""
+    """Shared clusters of two members, by name. The first test creates one, and every test leaves it healthy."""
     made: dict[str, Cluster] = {}
 
     def take(*names: str) -> list[Cluster]:
@@ -102,7 +102,7 @@ def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
             if name not in made:
                 made[name] = Cluster(shared.api, name).create(patroni=SYNCHRONOUS)
         for name in names:
-            eventually(made[name].well, f"{name} is well")
+            eventually(made[name].healthy, f"{name} is well")
             eventually(lambda one=made[name]: one.ask("SELECT 1") == 1, f"the way to {name} is known on every node")
         return [made[name] for name in names]
 
@@ -121,7 +121,7 @@ def two(lasting: Callable[..., list[Cluster]]) -> Cluster:
 
 @pytest.fixture
 def new_cluster(shared: Platform) -> Iterator[Callable[[], Cluster]]:
-    """Makes names; what was created under them is deleted afterwards."""
+    """Generates cluster names, and deletes those clusters afterwards."""
     made: list[Cluster] = []
 
     def make() -> Cluster:

@@ -42,7 +42,7 @@ def test_type_and_speed_of_a_volume_follow_the_manifest(machine: LocalkubePlatfo
     cluster.wait_settled(members=1)
     volume = cloud.create(1)
     claim = f"{cluster.core}/persistentvolumeclaims/pgdata-{cluster.name}-0"
-    # As the storage class of the CSI driver makes it.
+    # The volume as the CSI driver's storage class creates it.
     source = {"driver": "ebs.csi.aws.com", "volumeHandle": volume}
     name = machine.api.get(claim)["spec"]["volumeName"]
     body = {
@@ -54,12 +54,12 @@ def test_type_and_speed_of_a_volume_follow_the_manifest(machine: LocalkubePlatfo
     machine.api.call("POST", "/api/v1/persistentvolumes", body)
 
     cluster.change(volume={"size": "2Gi", "type": "gp3", "iops": 4000, "throughput": 250})
-    wanted = {"Size": 2, "VolumeType": "gp3", "Iops": 4000, "Throughput": 250}
-    eventually(lambda: cloud.volume(volume) == wanted, "the volume is as wanted")
+    desired = {"Size": 2, "VolumeType": "gp3", "Iops": 4000, "Throughput": 250}
+    eventually(lambda: cloud.volume(volume) == desired, "the volume is as wanted")
     cluster.wait_settled(members=1)
     assert machine.api.get(claim)["metadata"]["annotations"]["pgherd.io/volume"] == "2Gi, gp3, 4000 IOPS, 250 MB/s"
 
-    # A volume that AWS does not have: everything else goes on, and the cluster says what is wrong.
+    # If AWS does not have the volume, the cluster reports this and everything else continues.
     cloud.client.delete_volume(VolumeId=volume)
     cluster.change(volume={"iops": 5000}, users={"later": []})
     eventually(lambda: volume in cluster.condition("Degraded").get("message", ""), "the missing volume is named")

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
 DAY = timedelta(days=1)
 SSL_REQUEST = 80877103
-"""As PostgreSQL's protocol has it: a client asks for TLS before anything else."""
+"""The first message of a PostgreSQL client that wants TLS."""
 
 
 async def secret_of(name: str) -> dict[str, str]:
@@ -55,7 +55,7 @@ def test_a_certificate_of_a_known_authority(
             **login,
         ) as session:
             assert session.execute("SELECT current_user::text").fetchone() == ("foo_user",)
-        # What the operator does in the database goes on, with a server that proves who it is.
+        # The operator's work in the database continues, with a verified server.
         cluster.change(users={"zalando": ["superuser", "createdb"], "foo_user": [], "later": []})
         eventually(lambda: cluster.ask("SELECT 1 FROM pg_roles WHERE rolname = 'later'") == 1, "the role is made")
     finally:
@@ -66,7 +66,7 @@ def test_a_certificate_of_a_known_authority(
 def test_a_certificate_that_pgherd_makes_and_renews(
     shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path
 ) -> None:
-    """Members and poolers have it; a new one comes without a restart, and whoever trusted the authority still does."""
+    """Members and poolers serve it. A renewal needs no restart, and clients that trust the authority keep working."""
     cluster = new_cluster()
     cluster.create(numberOfInstances=1, enableServerCertificate=True, enableConnectionPooler=True)
     cluster.wait_settled(members=1)
@@ -75,7 +75,7 @@ def test_a_certificate_that_pgherd_makes_and_renews(
     authority.write_bytes(base64.b64decode(shared.api.get(path)["data"]["ca.crt"]))
 
     def certificate(service: str = "") -> str:
-        """Of the server that a client meets there who wants to know whom he talks to. It raises for any other one."""
+        """Return the server's certificate after verifying it. Raise an error if verification fails."""
         tls = ssl.create_default_context(cafile=authority)
         try:
             with socket.create_connection((cluster.service_address(service), 5432), timeout=10) as plain:
@@ -84,7 +84,7 @@ def test_a_certificate_that_pgherd_makes_and_renews(
                 with tls.wrap_socket(plain, server_hostname=f"{cluster.name}{service}") as server:
                     return str((server.getpeercert() or {})["serialNumber"])
         except ConnectionError:
-            return ""  # nobody is there yet
+            return ""  # not listening yet
 
     before = eventually(certificate, "the primary proves who it is")
     assert eventually(lambda: certificate("-pooler"), "so does the pooler") == before

@@ -1,4 +1,4 @@
-"""Everything that a cluster may have beside its members: made, changed, taken away; and what others prepared for it."""
+"""Creating, changing and removing a cluster's optional objects, and using objects that already exist."""
 
 from __future__ import annotations
 
@@ -105,8 +105,8 @@ def test_definitions_are_brought_up_to_date_at_the_start(paper: Platform) -> Non
 
 
 @pytest.mark.needs("faults")
-def test_deletion_during_a_look_is_not_forgotten(paper: LocalkubePlatform, cluster: Cluster) -> None:
-    """Without a finalizer it is seen once: the look that it comes into had nothing to do, but is not the last."""
+def test_deletion_during_a_pass_is_not_forgotten(paper: LocalkubePlatform, cluster: Cluster) -> None:
+    """Without a finalizer the deletion is seen once. It arrives during an idle pass, which must not be the last."""
     cluster.create(numberOfInstances=0)
     eventually(lambda: cluster.word == "Running", "it is made")
     paper.fault("slow", verb="patch", resource="postgresqls.acid.zalan.do", subresource="status", seconds=3)

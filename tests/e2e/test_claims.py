@@ -15,7 +15,7 @@ def claims(cluster: Cluster) -> dict[str, str]:
 
 
 def test_claim_retention(machine: Platform) -> None:
-    """A claim stays when its member goes, and is found again; unless it is to go with it."""
+    """A claim outlives its member and is reused, unless the policy deletes it."""
     cluster = Cluster(machine.api, "acid-claims").create()
     cluster.wait_settled(members=2)
     with cluster.connect() as session:

@@ -1,4 +1,4 @@
-"""The console in a real browser, before a real cluster: what it says beforehand is what then happens."""
+"""The console in a real browser with a real cluster: its previews match what then happens."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PICTURES = Path(__file__).resolve().parents[2] / "docs/pictures"
 
 
 def picture(page: Page, name: str) -> None:
-    """For the documentation, where somebody wants new ones: ``PGHERD_PICTURES=1``."""
+    """Save a screenshot for the documentation if ``PGHERD_PICTURES=1``."""
     if os.environ.get("PGHERD_PICTURES"):
         PICTURES.mkdir(exist_ok=True)
         page.screenshot(path=PICTURES / f"{name}.png")
@@ -42,7 +42,7 @@ def visitor(console: Visitor) -> Iterator[Visitor]:
 
 
 @pytest.mark.long  # test_forecast.py compares it, too
-def test_what_was_promised_is_what_happens(visitor: Visitor, two: Cluster) -> None:
+def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> None:
     page = visitor.window()
     heard = complaints(page)
     page.goto(f"{visitor.origin}/")
@@ -63,7 +63,7 @@ def test_what_was_promised_is_what_happens(visitor: Visitor, two: Cluster) -> No
 
     page.wait_for_url("**/history")
     eventually(lambda: not before & {pod["metadata"]["uid"] for pod in two.pods().values()}, "both pods are new")
-    # The page that is open shows the end without anybody's doing.
+    # The open page shows the result without a reload.
     expect(page.get_by_text("the impact on clients matched the forecast").first).to_be_visible(timeout=MILLISECONDS)
     assert deviations(two.history()[-1]) == ((), ())
     assert heard == [], "the policy refused something, or a script failed"
@@ -78,8 +78,8 @@ def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor,
     with shared.staying_dead(lost):
         shared.kill_pod(lost)
         expect(primary).to_contain_text(heir, timeout=MILLISECONDS)
-    assert page.evaluate("window.sameDocument"), "the page was not loaded anew"
-    eventually(two.well, "both members are healthy again")
+    assert page.evaluate("window.sameDocument"), "the page was not reloaded"
+    eventually(two.healthy, "both members are healthy again")
     page.get_by_role("link", name="History", exact=True).click()
     entry = page.locator("summary", has_text=f"automatic failover: {heir} took over").first
     expect(entry).to_contain_text("another member took over", timeout=MILLISECONDS)
@@ -102,7 +102,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
         eventually(lambda: two.primary() not in ("", left), "another one leads")
     finally:
         shared.api.merge(node, {"spec": {"unschedulable": None}})
-    eventually(two.well, "both members are healthy")
+    eventually(two.healthy, "both members are healthy")
 
 
 def test_pages_fit_a_telephone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:

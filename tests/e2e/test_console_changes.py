@@ -1,4 +1,4 @@
-"""What people do with a cluster in the console, in a real browser, and what then happens to a real cluster."""
+"""Changes made through the console in a real browser, and their effects on a real cluster."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ STREAMED = """(paths) => Promise.all(paths.map(async (path) => {
     await reader.cancel();
     return new TextDecoder().decode(first.value);
 }))"""
-"""What open pages are sent first."""
+"""The first messages that open pages receive."""
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +80,7 @@ def made(place: Platform) -> Cluster:
 @pytest.fixture
 def shop(made: Cluster) -> Cluster:
     """Two members, as its manifest says."""
-    eventually(made.well, "it is well")
+    eventually(made.healthy, "it is well")
     return made
 
 
@@ -104,7 +104,7 @@ def done_as(cluster: Cluster, plan: list[str], entries: int) -> None:
 
 
 def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
-    """By the form. Whether a client's writes stopped once, and for at most as long as the page had announced."""
+    """Change the memory in the form. True if writes paused once, and no longer than the page announced."""
     entries = len(shop.history())
     page.get_by_label("Memory", exact=True).fill(memory)
     page.get_by_label("Memory", exact=True).press("Tab")
@@ -113,7 +113,7 @@ def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
     assert announced
     page.get_by_role("button", name="Review the plan").click()
     plan = promised(page)
-    assert len(plan) == 3, "each member is made anew, and the primary is moved between"
+    assert len(plan) == 3, "each member is recreated, and the primary is moved between"
     with Attached(shop, WRITE) as client:
         eventually(lambda: client.used, "a client writes")
         page.get_by_role("button", name="Apply 1 change").click()
@@ -126,8 +126,10 @@ def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
 
 
 def test_a_form_promises_what_clients_then_notice(visitor: Visitor, shop: Cluster) -> None:
-    """Other work on this machine makes a pause longer, never shorter, so one of a few tries shows the truth. Each
-    announcement knows how long the former ones took."""
+    """Other load can only lengthen a pause, so one of a few attempts is enough.
+
+    Each announcement uses the durations of the previous attempts.
+    """
     tries = (visitor.open(path(shop, "/edit")) for _ in range(5))
     assert any(change_memory(page, shop, f"{111 + number}Mi") for number, page in enumerate(tries))
 
@@ -149,7 +151,7 @@ def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -
     assert page.evaluate("window.broken") is None
 
 
-def test_a_mistyped_field_is_marked_and_mended(visitor: Visitor, shop: Cluster) -> None:
+def test_a_mistyped_field_is_marked_and_fixed(visitor: Visitor, shop: Cluster) -> None:
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")
     mistyped = text.input_value().replace("numberOfInstances:", "numberOfInstance:")
@@ -173,8 +175,8 @@ def test_a_smaller_volume_is_refused_at_its_line_and_the_rest_is_planned(visitor
     expect(page.get_by_text("cannot shrink").first).to_be_visible()
 
 
-def test_somebody_else_was_quicker(visitor: Visitor, shop: Cluster) -> None:
-    """Before "apply" another one changes the cluster: the plan is made anew, and neither change is lost."""
+def test_a_concurrent_change_is_merged(visitor: Visitor, shop: Cluster) -> None:
+    """Another user changes the cluster before "apply". The plan is made again, and neither change is lost."""
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")
     text.fill(text.input_value().replace("spec:\n", "spec:\n  podAnnotations: {mine: 'yes'}\n"))
@@ -190,7 +192,7 @@ def test_somebody_else_was_quicker(visitor: Visitor, shop: Cluster) -> None:
 
 
 def tab_to(page: Page, name: str) -> None:
-    """By the keyboard, and one always sees where one is. ``name``: how its text or label begins."""
+    """Tab to the element whose text or label starts with ``name``. The focus must always be visible."""
     for _ in range(120):
         page.keyboard.press("Tab")
         here = page.evaluate("document.activeElement.labels?.[0]?.innerText ?? document.activeElement.innerText")
@@ -201,7 +203,7 @@ def tab_to(page: Page, name: str) -> None:
 
 
 def write(page: Page, label: str, text: str) -> None:
-    """Into a field, by the keyboard, over what is there."""
+    """Replace the content of a field using the keyboard."""
     tab_to(page, label)
     page.keyboard.press("Control+A")
     page.keyboard.type(text)
@@ -230,12 +232,14 @@ def test_plan_and_apply_without_scripts(visitor: Visitor, made: Cluster) -> None
     page.get_by_role("button", name="Review the plan").click()
     page.get_by_role("button", name="Apply 1 change").click()
     page.wait_for_url("**/history")
-    eventually(made.well, "there are two again")
+    eventually(made.healthy, "there are two again")
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_every_page_is_for_everybody(visitor: Visitor, shop: Cluster, axe: str, scheme: str) -> None:
-    """At each width, in both themes: nothing is shut out, cut off, refused by the policy, or loaded from elsewhere."""
+def test_every_page_is_accessible(visitor: Visitor, shop: Cluster, axe: str, scheme: str) -> None:
+    """At each width and in both themes, nothing is inaccessible, cut off, blocked by the policy or loaded
+    externally.
+    """
     page = visitor.window(color_scheme=scheme)
     heard, asked = complaints(page), set[str]()
     page.on("request", lambda request: asked.add("/".join(request.url.split("/")[:3])))
@@ -254,7 +258,7 @@ def test_every_page_is_for_everybody(visitor: Visitor, shop: Cluster, axe: str, 
 
 @pytest.mark.needs("folders")
 def test_nothing_secret_is_shown_unasked(place: Platform, visitor: Visitor, shop: Cluster) -> None:
-    """Passwords nowhere, values of variables only in the manifest; and what a program logs is text."""
+    """No page shows passwords, only the manifest shows values of variables, and logs are escaped."""
     secrets_of_it = {shop.password(role) for role in ("postgres", "standby", "zalando", "foo_user")}
     page = visitor.window()
     bodies: list[str] = []
@@ -281,15 +285,15 @@ def test_nothing_secret_is_shown_unasked(place: Platform, visitor: Visitor, shop
 
 
 def sell(shop: Cluster) -> datetime:
-    """A row with its moment."""
+    """Insert a row with its timestamp."""
     with shop.connect() as session:
         session.execute("CREATE TABLE IF NOT EXISTS sold (moment timestamptz)")
         session.execute("INSERT INTO sold VALUES (clock_timestamp())")
-    moment: datetime = shop.ask("SELECT max(moment) FROM sold")
-    return moment
+    timestamp: datetime = shop.ask("SELECT max(moment) FROM sold")
+    return timestamp
 
 
-def moment_between_two_rows(shop: Cluster) -> datetime:
+def time_between_two_rows(shop: Cluster) -> datetime:
     """A whole second after one row and before the next."""
     chosen = sell(shop).replace(microsecond=0) + timedelta(seconds=2)
     eventually(lambda: shop.ask("SELECT clock_timestamp()") > chosen + timedelta(seconds=1), "some seconds later")
@@ -298,7 +302,7 @@ def moment_between_two_rows(shop: Cluster) -> datetime:
 
 
 def recovery_page(visitor: Visitor, shop: Cluster, zone: str, chosen: datetime) -> Page:
-    """With an archive in which there is something to choose."""
+    """Open the recovery page once the archive has a restorable range."""
     page = visitor.window(timezone_id=zone)
 
     def there() -> bool:
@@ -311,7 +315,7 @@ def recovery_page(visitor: Visitor, shop: Cluster, zone: str, chosen: datetime) 
 
 
 def restored_rows(page: Page, shop: Cluster, name: str) -> list[datetime]:
-    """Of the new cluster that is made by keyboard alone, from the moment that the page shows."""
+    """Restore to the time on the page using only the keyboard, and return the new cluster's rows."""
     write(page, "In a new cluster", name)
     for button in ("Review the plan", "Create the cluster"):
         expect(page.get_by_role("button", name=button)).to_be_visible(timeout=MILLISECONDS)
@@ -325,9 +329,9 @@ def restored_rows(page: Page, shop: Cluster, name: str) -> list[datetime]:
 
 
 def test_back_to_a_second_in_another_time_zone(visitor: Visitor, shop: Cluster) -> None:
-    """Chosen by keyboard alone: the last row before it is there, the first one after it is not."""
+    """The time is chosen by keyboard. The last row before it is restored, and the first one after it is not."""
     zone = "Australia/Adelaide"
-    chosen = moment_between_two_rows(shop)
+    chosen = time_between_two_rows(shop)
     page = recovery_page(visitor, shop, zone, chosen)
     write(page, f"Date and time in {zone}", f"{(chosen + SECOND).astimezone(ZoneInfo(zone)):%Y-%m-%d %H:%M:%S}")
     page.keyboard.press("ArrowDown")  # a second back
@@ -337,7 +341,7 @@ def test_back_to_a_second_in_another_time_zone(visitor: Visitor, shop: Cluster) 
 
 
 def clocks_set_back(folder: Path, zone: str, at: datetime) -> None:
-    """Write a time zone (RFC 9636) whose clocks go from two hours before UTC to one at that moment."""
+    """Write a time zone (RFC 9636) that changes from UTC+2 to UTC+1 at that time."""
     counts, names = (0, 0, 0, 1, 2, 8), b"OLD\0NEW\0"
     offsets = struct.pack(">lBBlBB", 7200, 0, 0, 3600, 0, 4)
     file = folder / zone
@@ -345,19 +349,19 @@ def clocks_set_back(folder: Path, zone: str, at: datetime) -> None:
     file.write_bytes(struct.pack(">4s16x6llB", b"TZif", *counts, int(at.timestamp()), 1) + offsets + names)
 
 
-def test_back_to_a_second_of_the_hour_that_comes_twice(
+def test_restore_to_a_second_in_the_repeated_hour(
     place: Platform, browser: Browser, shop: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Clocks were set back a moment ago, so what one reads off them was an hour ago, too."""
+    """Clocks were just set back, so the current local time also occurred an hour ago."""
     zone = "Europe/Berlin"
     clocks_set_back(tmp_path / "zones", zone, datetime.now(UTC))
     monkeypatch.setenv("PYTHONTZPATH", str(tmp_path / "zones"))
-    chosen = moment_between_two_rows(shop)
+    chosen = time_between_two_rows(shop)
     with visiting(browser, place.kubeconfig, tmp_path) as visitor:
         page = recovery_page(visitor, shop, zone, chosen)
         write(page, f"Date and time in {zone}", f"{chosen.astimezone(UTC) + timedelta(hours=1):%Y-%m-%d %H:%M:%S}")
         page.keyboard.press("Enter")
-        expect(page.locator("#moment-utc")).to_contain_text("Cure:")
+        expect(page.locator("#moment-utc")).to_contain_text("To fix:")
         utc = f"{chosen.astimezone(UTC):%H:%M:%S} UTC"
         page.get_by_role("link", name=utc).click()
         expect(page.locator("#moment-utc")).to_contain_text(utc)
@@ -366,8 +370,8 @@ def test_back_to_a_second_of_the_hour_that_comes_twice(
     assert (rows[-1] < chosen, len(rows)) == (True, shop.ask("SELECT count(*) FROM sold") - 1)
 
 
-def test_everything_went_as_foretold(shop: Cluster) -> None:
-    """Whatever the tests above have changed here."""
+def test_all_changes_matched_their_forecasts(shop: Cluster) -> None:
+    """This holds after all changes of the tests above."""
     asked = [entry for entry in shop.history() if entry.forecast is not None]
     assert len(asked) > 3
     assert [(reason(entry), *deviations(entry)) for entry in asked if deviations(entry) != ((), ())] == []

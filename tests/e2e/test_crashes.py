@@ -21,7 +21,7 @@ pytestmark = [
 
 
 def versions(cluster: Cluster) -> Mapping[str, Any]:
-    """All that belongs to a cluster and is not written by Patroni or by Kubernetes' own controllers."""
+    """Return the cluster's objects that neither Patroni nor Kubernetes' controllers write."""
     kinds = [("services", "v1"), ("secrets", "v1"), ("persistentvolumeclaims", "v1"), ("statefulsets", "apps/v1")]
     found = {
         f"{plural}/{name}": written(one)
@@ -32,14 +32,14 @@ def versions(cluster: Cluster) -> Mapping[str, Any]:
 
 
 def written(one: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Without the status, which a controller may renew, and the version, which that renews."""
+    """Return the object without its status and resource version, which a controller may update."""
     volatile = ("resourceVersion", "managedFields")
     metadata = {key: value for key, value in one["metadata"].items() if key not in volatile}
     return {**one, "metadata": metadata, "status": None}
 
 
 def running(machine: Platform, cluster: Cluster) -> Mapping[str, Any]:
-    """What must not change: the pods, their restarts and lasting processes, the primary and its timeline."""
+    """Return the state that must not change: pods, restarts, lasting processes, primary and timeline."""
     pods = cluster.pods()
     primary = cluster.primary()
     return {
@@ -79,7 +79,7 @@ def test_operator_and_control_plane_die_at_rest(machine: Platform, pair: Cluster
 
 
 def test_control_plane_restarts_under_a_running_operator(machine: Platform, pair: Cluster) -> None:
-    """What is asked for first thing afterwards is carried out; nobody restarts, nobody fails over."""
+    """The first request afterwards is carried out, without a restart or a failover."""
     before = running(machine, pair)
     service = f"{machine.core}/services/{pair.name}-repl"
     with Writer(pair, pair.pods()[str(before["primary"])]["status"]["podIP"]) as writer:
@@ -118,8 +118,8 @@ def test_both_die_in_the_middle(machine: Platform, pair: Cluster) -> None:
         writer.progress()
         pair.change(resources={"requests": {"cpu": "22m"}})
         second.create()
-        for moment in (statefulset_exists, one_pod_is_new, leadership_moved):
-            eventually(moment, moment.__name__)
+        for timestamp in (statefulset_exists, one_pod_is_new, leadership_moved):
+            eventually(timestamp, timestamp.__name__)
             machine.operator.kill()
             machine.kill_control_plane()
             machine.start_control_plane()
@@ -154,7 +154,7 @@ def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) 
         service = f"{machine.core}/services/{pair.name}-repl"
         eventually(
             lambda: machine.api.get(service)["spec"]["selector"]["spilo-role"] == "replica",
-            "what was edited while nobody led is mended",
+            "an edit made without a leading operator is reverted",
         )
         machine.operator.start()
     finally:

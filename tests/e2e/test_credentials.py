@@ -1,4 +1,4 @@
-"""Passwords that people lose or change by hand: nobody stays locked out, and replicas follow (spec lifecycle W-22)."""
+"""After a password is lost or edited, no role stays locked out and replicas keep streaming (spec lifecycle W-22)."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ def test_a_superuser_whose_secret_is_lost_and_one_whose_secret_is_edited(
     cluster = new_cluster().create(numberOfInstances=2)
     cluster.wait_settled(members=2)
     secret = f"{shared.core}/secrets/postgres.{cluster.name}.credentials.postgresql.acid.zalan.do"
-    former, pods = cluster.password("postgres"), set(cluster.uids().values())
+    previous, pods = cluster.password("postgres"), set(cluster.uids().values())
 
     shared.api.call("DELETE", secret)
     eventually(lambda: shared.api.find(secret), "the Secret is back")
-    assert cluster.password("postgres") != former
+    assert cluster.password("postgres") != previous
     eventually(lambda: _logs_in(cluster, "postgres"), "the superuser logs in with the new password")
     eventually(lambda: not set(cluster.uids().values()) & pods, "every pod was started with it")
     cluster.wait_settled(members=2)

@@ -1,4 +1,4 @@
-"""A cluster is deleted: what goes, in which order, what stays, what forbids it, with finalizers and without."""
+"""Deleting a cluster, with and without finalizers: the order, the kept objects and the protections."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ORDER = (
     ("v1", "services"),
     ("v1", "endpoints"),
 )
-"""Groups of the reference (spec lifecycle 2.6); the last two go together, and the resource itself goes at the end."""
+"""The Zalando operator's groups (spec lifecycle 2.6). The last two are deleted together, then the resource."""
 
 
 def deletions(machine: Platform, since: str, cluster: str) -> Mapping[str, list[int]]:
@@ -63,7 +63,9 @@ def allow(machine: Platform, cluster: Cluster) -> None:
 
 
 def test_order_of_children(machine: Platform, pair: Cluster) -> None:
-    """With a finalizer the resource stays until the last child has gone; claims and Secrets go by default."""
+    """With a finalizer, the resource stays until the last child is deleted. Claims and Secrets are deleted by
+    default.
+    """
     cluster = pair
     machine.configure(kubernetes=DEFAULTS)
     since = delete(machine, cluster)
@@ -75,7 +77,7 @@ def test_order_of_children(machine: Platform, pair: Cluster) -> None:
 
 
 def test_claims_that_stay_are_found_again(machine: Platform) -> None:
-    """With new Secrets, and beside a member that has no data yet and must not begin a cluster of its own."""
+    """The cluster has new Secrets, and a member without data that must not initialize a cluster of its own."""
     kept = {"enable_persistent_volume_claim_deletion": False}
     machine.configure(kubernetes={**DEFAULTS, **PROTECTED, **kept})
     cluster = Cluster(machine.api, "acid-phoenix").create(numberOfInstances=1)
@@ -110,12 +112,12 @@ def test_claims_that_stay_are_found_again(machine: Platform) -> None:
 
 @pytest.mark.long
 def test_the_newest_volume_is_that_of_member_0(machine: Platform) -> None:
-    """A new cluster of the name begins with it, so it leads before the former one goes."""
+    """A new cluster with this name starts from that member, so it must lead before the previous leader is removed."""
     machine.configure(kubernetes={**DEFAULTS, "enable_persistent_volume_claim_deletion": False})
     cluster = Cluster(machine.api, "acid-heir").create(numberOfInstances=2, patroni={"synchronous_mode": True})
     cluster.wait_settled(members=2)
     assert ask(cluster, "Switchover", "to-1", to=f"{cluster.name}-1")["phase"] == "Succeeded"
-    eventually(cluster.well, "both members are well")
+    eventually(cluster.healthy, "both members are well")
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT 42 AS answer")
     delete(machine, cluster)
@@ -127,7 +129,10 @@ def test_the_newest_volume_is_that_of_member_0(machine: Platform) -> None:
 
 @pytest.mark.long
 def test_without_finalizers(machine: Platform) -> None:
-    """The resource is gone at once. Protected children go on and are adopted again; allowed, all but Secrets go."""
+    """The resource is removed at once. Protected children keep running and are adopted again.
+
+    If the deletion is allowed, everything except the Secrets is deleted.
+    """
     machine.configure(
         kubernetes={**DEFAULTS, **PROTECTED, "enable_finalizers": False, "enable_secrets_deletion": False}
     )
@@ -156,8 +161,8 @@ def test_without_finalizers(machine: Platform) -> None:
 def in_order(went: Mapping[str, list[int]], but: str = "") -> None:
     kinds = [plural for _, plural in ORDER if plural != but]
     assert set(went) == {*kinds, "postgresqls"}
-    for former, latter in pairwise(kinds[:-1]):
-        assert max(went[former]) < min(went[latter]), f"{former} before {latter}"
+    for previous, latter in pairwise(kinds[:-1]):
+        assert max(went[previous]) < min(went[latter]), f"{previous} before {latter}"
     assert min(went[kinds[-1]]) > max(went["poddisruptionbudgets"])
 
 

@@ -21,7 +21,7 @@ def restarts(cluster: Cluster, pod: str) -> int:
 
 
 def has_leader_label(cluster: Cluster, pod: str) -> bool:
-    """The dead one may bear it too: nobody of its own could take it off."""
+    """True if the pod has the leader label. A dead pod may keep it, because its Patroni cannot remove it."""
     return bool(cluster.pods()[pod]["metadata"]["labels"].get("spilo-role") == "master")
 
 
@@ -35,18 +35,18 @@ def test_pod_dies_and_may_restart(shared: Platform, two: Cluster) -> None:
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
         sampler.wait_for_primary(set(two.pods()))
         writer.progress()
-        eventually(two.well, "both members are well again")
+        eventually(two.healthy, "both members are well again")
         writer.progress()
         assert writer.lost() == set()
     assert sampler.two_primaries() == []
-    assert two.pods()[dead]["metadata"]["uid"] == pod, "the container was started anew in the same pod"
+    assert two.pods()[dead]["metadata"]["uid"] == pod, "the container was restarted in the same pod"
 
 
 @pytest.mark.disruptive
 def test_primary_is_lost_for_long(shared: Platform, lasting: Callable[..., list[Cluster]]) -> None:
-    """The replica takes over when the leader's lock has expired, and the old primary comes back as its replica.
+    """The replica takes over when the leader's lock expires, and the old primary returns as its replica.
 
-    One is killed and held; the other stands still with all its processes, and wakes up believing that it leads.
+    One primary is killed and kept down. The other is suspended, and resumes believing that it still leads.
     """
     killed, frozen = lasting("acid-two", "acid-frozen")
     with _Loss(killed) as first, _Loss(frozen) as second:
@@ -57,12 +57,12 @@ def test_primary_is_lost_for_long(shared: Platform, lasting: Callable[..., list[
                 for loss in (first, second):
                     loss.sampler.wait_for_primary({loss.heir})
                     eventually(lambda one=loss: has_leader_label(one.cluster, one.heir), "the label follows")
-                # Not of the other: a pod that stands still is ready to Kubernetes, and its label still draws clients.
+                # Not checked for the other: a suspended pod stays ready, and its label still attracts clients.
                 first.writer.progress()
                 assert not shared.pids(first.lost), "the restart was held all the time"
                 eventually(lambda: first.lost in killed.condition("Degraded")["message"], "the status names the dead")
         for loss in (first, second):
-            eventually(loss.cluster.well, f"{loss.lost} is back and follows {loss.heir}")
+            eventually(loss.cluster.healthy, f"{loss.lost} is back and follows {loss.heir}")
             loss.writer.progress()
             assert loss.writer.lost() == set()
             assert loss.cluster.primary() == loss.heir
@@ -72,7 +72,7 @@ def test_primary_is_lost_for_long(shared: Platform, lasting: Callable[..., list[
 
 
 class _Loss:
-    """One primary to be lost, while somebody writes and both members are watched."""
+    """A primary that is lost while a client writes and both members are watched."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.lost, self.heir = cluster, cluster.primary(), cluster.replicas()[0]
@@ -107,13 +107,13 @@ def standing_still(shared: Platform, pod: str) -> Iterator[None]:
 @pytest.mark.parametrize(
     "victims",
     [
-        # Of Patroni alone tests/localkube/node/test_patroni.py has the proof, too.
+        # tests/localkube/node/test_patroni.py proves the same for Patroni alone.
         pytest.param(("pgherd_instance.patroni",), marks=pytest.mark.long),
         ("pgherd_instance.patroni", "pgherd_instance.supervise"),
     ],
 )
 def test_patroni_alone_dies(shared: Platform, two: Cluster, victims: tuple[str, ...]) -> None:
-    """Patroni's postmaster is an orphan by design; it must not go on as a second primary, nor as the only one."""
+    """Patroni's postmaster is an orphan by design. It must not keep running as a primary without Patroni."""
     dead, before = two.primary(), restarts(two, two.primary())
     old = set(shared.pids(dead))
     with Writer(two) as writer, Sampler(two) as sampler:
@@ -124,6 +124,6 @@ def test_patroni_alone_dies(shared: Platform, two: Cluster, victims: tuple[str, 
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
         assert not old & set(shared.pids(dead)), "no process of the former run is left"
         writer.progress()
-        eventually(two.well, "both members are well again")
+        eventually(two.healthy, "both members are well again")
         assert writer.lost() == set()
     assert sampler.two_primaries() == []

@@ -1,4 +1,4 @@
-"""A changed configuration goes from cluster to cluster, and stops at the first that does not get well."""
+"""A configuration change rolls out cluster by cluster, and stops at the first that stays unhealthy."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def place() -> Iterator[Platform]:
 
 
 def steps(place: Platform) -> list[str]:
-    """Clusters whose pods were made anew, in that order."""
+    """Return the clusters whose pods were recreated, in order."""
     return re.findall(r"/(acid-\w+): recreate Pod", place.operator.log.read_text(errors="replace"))
 
 
@@ -36,14 +36,14 @@ def listed(place: Platform) -> str:
     return subprocess.run([*command, "get"], capture_output=True, text=True, check=True).stderr
 
 
-def test_a_configuration_goes_through_the_fleet(place: Platform) -> None:
+def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
     clusters = [Cluster(place.api, name).create(numberOfInstances=1, users={}, databases={}) for name in NAMES]
     for cluster in clusters:
         cluster.wait_settled(members=1)
     path = f"{place.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator"
     image = place.api.get(path)["configuration"]["docker_image"]
 
-    place.settings(docker_image="nobody.invalid/has-it:1")
+    place.settings(docker_image="missing.invalid/has-it:1")
     eventually(lambda: any(cluster.condition("Degraded").get("status") == "True" for cluster in clusters), "one fails")
     [first] = [cluster for cluster in clusters if ROLLOUT_SLOT in cluster.resource["metadata"].get("annotations", {})]
     [second] = [cluster for cluster in clusters if cluster is not first]
@@ -51,7 +51,7 @@ def test_a_configuration_goes_through_the_fleet(place: Platform) -> None:
     before = second.uids()
     assert "1 waiting: other clusters roll out the operator change first" in listed(place)
     template = json.dumps(place.api.get(f"{place.apps}/statefulsets/{second.name}")["spec"]["template"])
-    assert "nobody.invalid" not in template, "a pod that dies comes back as it was"
+    assert "missing.invalid" not in template, "a pod that dies comes back as it was"
 
     place.operator.kill()
     place.operator.start()
@@ -66,7 +66,7 @@ def test_a_configuration_goes_through_the_fleet(place: Platform) -> None:
 
     done = len(steps(place))
     place.settings(enable_shm_volume=False)
-    eventually(lambda: len(steps(place)) == done + 2, "each is made anew")
+    eventually(lambda: len(steps(place)) == done + 2, "each is recreated")
     for cluster in clusters:
         cluster.wait_settled(members=1)
     assert sorted(steps(place)[done:]) == sorted(NAMES)

@@ -1,7 +1,7 @@
-"""What the forecast says of a change is what the operator then does, step by step; and clients notice no more of it.
+"""The operator does exactly what the forecast says, and clients notice no more than it says.
 
-The changes follow each other on one cluster, each on top of those before it. A few of them are in ``make test``, all in
-``make test-forecast`` (PGHERD_FORECAST=all). What differs is gathered, so that one run tells all.
+The changes build on each other in one cluster. ``make test`` runs a few, and ``make test-forecast`` runs all
+(PGHERD_FORECAST=all). Differences are collected, so that one run reports all of them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from clusters import Cluster
-from comparison import ForetoldStep, apply, compared
+from comparison import ForecastStep, apply, compared
 from object_stores import Servers
 from platforms import Platform, eventually
 
@@ -46,7 +46,7 @@ FEW: Mapping[str, Mapping[str, Any]] = {
 MORE: Mapping[str, Mapping[str, Any]] = {
     "fewer members": {"numberOfInstances": 1},
     "a restart of the only member": parameters(max_locks_per_transaction="77", shared_buffers="40MB"),
-    "the only member is made anew": {"env": [{"name": "COLOUR", "value": "blue"}]},
+    "the only member is recreated": {"env": [{"name": "COLOUR", "value": "blue"}]},
     "a second member": {"numberOfInstances": 2},
     "more connections: replicas first": parameters(
         max_locks_per_transaction="77", max_connections="120", shared_buffers="40MB"
@@ -72,7 +72,7 @@ MORE: Mapping[str, Mapping[str, Any]] = {
     "Patroni's times": {"patroni": {"ttl": 40}},
     "Patroni waits for a standby": {"patroni": {"synchronous_mode": True}},
     "a rolling update that keeps a synchronous standby": {"env": [{"name": "COLOUR", "value": "red"}]},
-    "Patroni waits for nobody": {"patroni": {"synchronous_mode": None, "ttl": None}},
+    "Patroni waits for no replica": {"patroni": {"synchronous_mode": None, "ttl": None}},
     "another access rule": {"patroni": {"pg_hba": ["local all all trust", "host all all 0.0.0.0/0 md5"]}},
     "the usual access rules": {"patroni": {"pg_hba": None}},
     "a pooler": {"enableConnectionPooler": True},
@@ -90,14 +90,14 @@ MORE: Mapping[str, Mapping[str, Any]] = {
     "two are enough": {"numberOfInstances": 2},
     "no member at all": {"numberOfInstances": 0},
 }
-"""Each is merged into those before it; None takes a field away."""
+"""Each change is merged into the previous ones. None removes a field."""
 
 
 BLUE, GREEN = ({"env": [{"name": "COLOUR", "value": colour}]} for colour in ("blue", "green"))
 
 
 @pytest.mark.timeout(3600)
-def test_every_change_comes_as_foretold(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_every_change_matches_its_forecast(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     with compared(shared, new_cluster()) as comparison:
         for title, change in {**FEW, **(MORE if EVERYTHING else {})}.items():
             comparison.make(title, change)
@@ -105,7 +105,7 @@ def test_every_change_comes_as_foretold(shared: Platform, new_cluster: Callable[
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_every_operation_comes_as_foretold(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_every_operation_matches_its_forecast(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     with contextlib.ExitStack() as stack:
         store = stack.enter_context(Servers(shared.own_address)).variables("s3", new_cluster().name)
         archive = {"env": [{"name": name, "value": value} for name, value in store.items()]}
@@ -122,21 +122,23 @@ def test_every_operation_comes_as_foretold(shared: Platform, new_cluster: Callab
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_an_upgrade_comes_as_foretold(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_an_upgrade_matches_its_forecast(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     with compared(shared, new_cluster(), numberOfInstances=1, postgresql={"version": "17"}) as comparison:
         comparison.make("a higher version", {"postgresql": {"version": "18"}})
 
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_what_waits_comes_as_foretold(shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
-    """For a window, for a member that cannot start, and for nobody, because the operator's configuration changed."""
+def test_waiting_changes_match_their_forecasts(
+    shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path
+) -> None:
+    """Covers waiting for a window, waiting for a member that cannot start, and a changed operator configuration."""
     configuration = shared.api.get(f"{shared.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator")
     shared.settings(maintenance_window_operations=["rolling_update"])
     with compared(shared, new_cluster()) as comparison:
         cluster = comparison.cluster
         window = f"{datetime.now(UTC) + timedelta(days=3):%a}:02:00-03:00"
-        ahead = comparison.foretell({"maintenanceWindows": [window], **BLUE})
+        ahead = comparison.forecast({"maintenanceWindows": [window], **BLUE})
         before = len(comparison.taken())
         apply(cluster, comparison.resource)
         eventually(
@@ -146,15 +148,17 @@ def test_what_waits_comes_as_foretold(shared: Platform, new_cluster: Callable[[]
         waiting = [item for item in ahead if item.begins is not None]
         comparison.follow("pgherd now", waiting, lambda: comparison.command("now", cluster.name, "--yes"))
 
-        comparison.foretell({"maintenanceWindows": None, "dockerImage": "nobody.invalid/has-it:1"})
+        comparison.forecast({"maintenanceWindows": None, "dockerImage": "missing.invalid/has-it:1"})
         apply(cluster, comparison.resource)
-        eventually(lambda: "nobody.invalid" in cluster.condition("Degraded").get("message", ""), "a member is sick")
+        eventually(
+            lambda: "missing.invalid" in cluster.condition("Degraded").get("message", ""), "a member is unhealthy"
+        )
         comparison.make("the mistake is corrected", {"dockerImage": None})
 
         file = tmp_path / "configuration.yaml"
         configuration["configuration"]["enable_shm_volume"] = False
         file.write_text(yaml.safe_dump(configuration))
         plan = yaml.safe_load(comparison.command("plan", cluster.name, "--config", str(file), "-o", "yaml").stdout)
-        steps = [ForetoldStep.read(entry) for entry in plan["steps"]]
+        steps = [ForecastStep.read(entry) for entry in plan["steps"]]
         comparison.follow("the operator's configuration", steps, lambda: shared.settings(enable_shm_volume=False))
     shared.settings(enable_shm_volume=None, maintenance_window_operations=None)

@@ -1,4 +1,4 @@
-"""The watcher of all end-to-end tests notices what it is there for, and nothing else."""
+"""The invariant watcher of the end-to-end tests reports real violations and nothing else."""
 
 from __future__ import annotations
 

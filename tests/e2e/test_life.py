@@ -17,7 +17,7 @@ def test_life(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(preparedDatabases={"bar": {"defaultUsers": True}})
     cluster.wait_settled(members=2)
 
-    # What was asked for is there.
+    # The requested objects exist.
     assert cluster.ask("SELECT rolsuper AND rolcreatedb FROM pg_roles WHERE rolname = 'zalando'") is True
     owner = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'foo'"
     assert cluster.ask(owner) == "zalando"
@@ -39,7 +39,7 @@ def test_life(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
 
 
 def _scale(cluster: Cluster) -> None:
-    """2 → 3 → 1 → 2; the last member that stays has all rows, whoever led before."""
+    """Scale 2 → 3 → 1 → 2. The remaining member has all rows, regardless of which one led before."""
     cluster.change(numberOfInstances=3)
     cluster.wait_settled(members=3)
     cluster.change(numberOfInstances=1)
@@ -102,8 +102,8 @@ def test_changes_reach_members_in_the_right_way(shared: Platform, new_cluster: C
     assert [str(change) for cause in last.causes for change in cause.changes] == [
         'spec.resources: + {"requests": {"cpu": "21m"}}'
     ]
-    assert deviations(last) == ((), ()), "clients noticed what had been foretold"
-    assert last.paused, "somebody measured for how long nobody could write"
+    assert deviations(last) == ((), ()), "the client impact matches the forecast"
+    assert last.paused, "the write pause was measured"
 
 
 def test_children_that_people_touch_come_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

@@ -1,4 +1,4 @@
-"""The logical backup job as localkube runs it: what it writes can be restored."""
+"""The logical backup job on localkube writes a dump that can be restored."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers"), pytes
 
 
 def start_job(cluster: Cluster, name: str, **environment: str) -> str:
-    """As ``kubectl create job --from=cronjob/…``; returns the path of the job."""
+    """Start a job like ``kubectl create job --from=cronjob/…``, and return its path."""
     batch = cluster.api.root("batch/v1")
     template = cluster.api.get(f"{batch}/cronjobs/logical-backup-{cluster.name}")["spec"]["jobTemplate"]
     (container,) = template["spec"]["template"]["spec"]["containers"]
@@ -104,6 +104,6 @@ def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Clus
 
 
 def restore(server: Server, dump: bytes) -> None:
-    """As the documentation of pg_dumpall says; that the superuser exists is an error that does not matter."""
+    """Restore as the pg_dumpall documentation describes. The error that the superuser exists is harmless."""
     psql = [str(binaries(18) / "bin/psql"), "--host", server.host, "--port", str(server.port), "--username", "postgres"]
     subprocess.run([*psql, "--quiet", "--file=-", "postgres"], input=dump, check=True, capture_output=True)

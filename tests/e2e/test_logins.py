@@ -1,4 +1,4 @@
-"""Ways into a database that change: a person's login for an hour, and a password that rotates under its application."""
+"""Changing credentials: a personal login for an hour, and a password that rotates while it is in use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A person's faults: refused by the API server, or stored and then said in a condition and an event. Others go on."""
+"""Invalid manifests are refused by the API server, or reported in a condition and an event. Other clusters go on."""
 
 from __future__ import annotations
 
@@ -66,19 +66,19 @@ def test_kubectl_names_the_fault(kubectl: Kubectl) -> None:
     assert "422" not in said
 
 
-def test_unknown_field_is_pruned_when_nobody_validates(paper: Platform, cluster: Cluster) -> None:
+def test_unknown_field_is_pruned_without_validation(paper: Platform, cluster: Cluster) -> None:
     cluster.create(numberOfInstances=0, replicas=3)
     eventually(lambda: cluster.word == "Running", "it is made")
     assert "replicas" not in cluster.resource["spec"]
 
 
 STORED = [
-    # What cannot be decoded: nothing is made.
+    # The manifest cannot be decoded, so nothing is created.
     ("acid-clone", {"clone": {"cluster": "x" * 70}}, {"clone": None}, "ConfigurationValid", "spec.clone"),
-    # What passes the schema, and no role of it can be made.
+    # The manifest passes the schema, but none of its roles can be created.
     ("acid-name", {"users": {"bad role": []}}, {"users": {"bad role": None}}, "ConfigurationValid", "bad role"),
     ("acid-flags", {"users": {"torn": ["login", "nologin"]}}, {"users": {"torn": None}}, "ConfigurationValid", "torn"),
-    # What can be decoded but not built.
+    # The manifest can be decoded, but its objects cannot be built.
     (
         "acid-volumes",
         {"additionalVolumes": [{"name": "x", "mountPath": "/y", "volumeSource": {"nonsense": {}}}]},
@@ -89,12 +89,12 @@ STORED = [
 ]
 
 
-@pytest.mark.parametrize(("cluster", "spec", "cure", "condition", "named"), STORED, indirect=["cluster"])
-def test_stored_fault_is_said_and_cured(
+@pytest.mark.parametrize(("cluster", "spec", "fix", "condition", "named"), STORED, indirect=["cluster"])
+def test_stored_fault_is_reported_and_fixed(
     paper: Platform,
     cluster: Cluster,
     spec: Mapping[str, Any],
-    cure: Mapping[str, Any],
+    fix: Mapping[str, Any],
     condition: str,
     named: str,
 ) -> None:
@@ -109,7 +109,7 @@ def test_stored_fault_is_said_and_cured(
     eventually(lambda: neighbour.word == "Running", "others go on")
     paper.api.call("DELETE", neighbour.path)
 
-    cluster.change(**cure)
+    cluster.change(**fix)
     eventually(lambda: cluster.word == "Running", "corrected, it is made")
     assert cluster.condition(condition)["status"] == "True"
     children = versions(cluster)

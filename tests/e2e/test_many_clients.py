@@ -52,7 +52,7 @@ class Bench:
         assert not self.ended, self.errors()
 
     def errors(self) -> list[str]:
-        """What it says beside its progress."""
+        """Return the output other than progress reports."""
         lines = self.output.read_text().splitlines()
         unusual = [line for line in lines if line and not PROGRESS.match(line) and not line.startswith("pgbench (")]
         return unusual + [f"{failed} failed" for _, failed in self.seconds() if failed]
@@ -89,7 +89,7 @@ def cluster(new_cluster: Callable[[], Cluster]) -> Cluster:
 
 
 def with_counters(cluster: Cluster, **spec: object) -> Cluster:
-    """With a pooler, and a row for each client."""
+    """Create a cluster with a pooler and one row for each client."""
     cluster.create(**example("pooler") | {"enableReplicaConnectionPooler": False} | spec)
     cluster.wait_settled(members=2)
     eventually(lambda: cluster.ask("SELECT 1", cluster.service_address("-pooler"), user="app_user"), "it lets in")
@@ -100,10 +100,10 @@ def with_counters(cluster: Cluster, **spec: object) -> Cluster:
     return cluster
 
 
-def test_nobody_notices_a_switchover_or_a_rolling_update(cluster: Cluster, tmp_path: Path) -> None:
+def test_no_client_notices_a_switchover_or_a_rolling_update(cluster: Cluster, tmp_path: Path) -> None:
     with bench(cluster, tmp_path) as clients:
         clients.goes_on()
-        assert ask(cluster, "Switchover", "noticed-by-nobody")["phase"] == "Succeeded"
+        assert ask(cluster, "Switchover", "unnoticed")["phase"] == "Succeeded"
         clients.goes_on()
         cluster.change(env=[{"name": "COLOUR", "value": "blue"}])
         eventually(lambda: not cluster.settled(), "the rolling update begins")
@@ -112,8 +112,10 @@ def test_nobody_notices_a_switchover_or_a_rolling_update(cluster: Cluster, tmp_p
         assert clients.errors() == []
 
 
-def test_nobody_notices_a_new_major_version_or_the_way_back(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
-    """The new version follows the living one first; then the former one follows the new one."""
+def test_no_client_notices_a_new_major_version_or_the_rollback(
+    new_cluster: Callable[[], Cluster], tmp_path: Path
+) -> None:
+    """First the new version follows the running one. Then the previous version follows the new one."""
     postgresql = {"version": "17", "parameters": {"wal_level": "logical"}}
     cluster = with_counters(new_cluster(), postgresql=postgresql)
     with bench(cluster, tmp_path) as clients:
@@ -132,7 +134,7 @@ def test_nobody_notices_a_new_major_version_or_the_way_back(new_cluster: Callabl
 
 
 def test_clients_wait_while_data_are_exchanged(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
-    """By an upgrade in place, the way back to the data that a replica kept, and a new pod of the only member."""
+    """Covers an upgrade in place, a rollback to the data that a replica kept, and a new pod for the only member."""
     cluster = with_counters(new_cluster(), postgresql={"version": "17"})
     with bench(cluster, tmp_path, clients=20) as clients:
         clients.goes_on()
@@ -156,7 +158,7 @@ def test_clients_wait_while_data_are_exchanged(new_cluster: Callable[[], Cluster
         assert clients.errors() == []
 
 
-def test_nobody_notices_a_move_to_smaller_volumes(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
+def test_no_client_notices_a_move_to_smaller_volumes(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
     cluster = with_counters(new_cluster(), volume={"size": "2Gi"})
     with bench(cluster, tmp_path) as clients:
         clients.goes_on()
@@ -170,10 +172,10 @@ def test_nobody_notices_a_move_to_smaller_volumes(new_cluster: Callable[[], Clus
 
 @pytest.mark.disruptive
 @pytest.mark.needs("nodes", "outages")
-def test_nobody_notices_that_one_node_after_the_other_is_drained(
+def test_no_client_notices_that_the_nodes_are_drained_one_by_one(
     shared: Platform, cluster: Cluster, kubectl_path: Path, tmp_path: Path
 ) -> None:
-    """Clients that connect anew for each transaction, as a pool of sessions does that are short of life."""
+    """Clients reconnect for each transaction, like a pool with short-lived sessions."""
     kubectl = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace)
     nodes = [node["metadata"]["name"] for node in shared.api.get("/api/v1/nodes")["items"]]
     with bench(cluster, tmp_path, "-C", clients=20) as clients:

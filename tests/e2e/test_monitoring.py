@@ -12,7 +12,7 @@ from datetime import timedelta
 import pytest
 
 from clusters import Cluster
-from monitoring.expressions import Wanted, wanted
+from monitoring.expressions import Required, required
 from operation_objects import ask
 from pgherd.api.conditions import ClusterStatus, ConditionType
 from pgherd.certificates import make_pair, server_extensions
@@ -22,7 +22,7 @@ from server.conftest import Scrape
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
 OF_TARGETS = {"cluster", "instance", "job", "namespace", "pod"}
-"""Labels that Prometheus gives to whatever it finds in a pod; ``cluster`` where it serves several Kubernetes."""
+"""Labels that Prometheus adds to all series of a pod. ``cluster`` is added if it serves several Kubernetes."""
 FOREIGN: Mapping[str, set[str]] = {
     "ALERTS": {"alertname", "alertstate", "severity"},
     "container_cpu_usage_seconds_total": {"container"},
@@ -33,7 +33,7 @@ FOREIGN: Mapping[str, set[str]] = {
     "pg_stat_activity_count": {"state"},
     "pg_stat_database_xact_commit": {"datname"},
 }
-"""Of others: Prometheus itself, kubelets and their cAdvisor, and postgres_exporter (seen with its 0.11)."""
+"""Series from Prometheus itself, kubelets, cAdvisor and postgres_exporter (as of version 0.11)."""
 NOT_HERE = {
     "condition": {str(kind) for kind in ConditionType},
     "status": {str(word) for word in ClusterStatus},
@@ -43,7 +43,7 @@ NOT_HERE = {
 
 
 @pytest.mark.needs("folders")
-def test_every_series_of_alerts_and_dashboards_is_there(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_every_series_of_alerts_and_dashboards_exists(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster, archive = new_cluster(), shared.home / "archive"
     archive.mkdir()
     archive.chmod(0o777)  # pods are other users
@@ -59,11 +59,11 @@ def test_every_series_of_alerts_and_dashboards_is_there(shared: Platform, new_cl
             env=[{"name": "WALG_FILE_PREFIX", "value": str(archive)}],
         )
         cluster.wait_settled(members=2)
-        needed = wanted()
+        needed = required()
         with contextlib.suppress(AssertionError):
             eventually(lambda: not _missing(needed, _scrape(shared)), "everything is measured")
         assert _missing(needed, _scrape(shared)) == []
-        # Clients had a pause, and somebody measured it.
+        # The clients' pause was measured.
         ask(cluster, "Switchover", "handover")
         eventually(lambda: _paused(_scrape(shared), cluster), "the pause is counted")
     finally:
@@ -81,8 +81,8 @@ def _paused(scrape: Scrape, cluster: Cluster) -> float:
     return scrape.get("pgherd_cluster_write_pause_seconds_total", **labels) or 0.0
 
 
-def _missing(needed: Wanted, scrape: Scrape) -> list[str]:
-    """Series, labels and values that nobody has."""
+def _missing(needed: Required, scrape: Scrape) -> list[str]:
+    """Return the series, labels and values that no target exports."""
     missing, known = [], OF_TARGETS | {"le"}
     for name, matchers in needed.series.items():
         values: dict[str, set[str]] = {}

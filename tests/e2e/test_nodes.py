@@ -47,7 +47,7 @@ def place() -> Iterator[KubernetesPlatform]:
 
 @pytest.fixture(scope="module")
 def spread(place: KubernetesPlatform) -> Iterator[Cluster]:
-    """Two members on two nodes; every test leaves them well."""
+    """Two members on two nodes. Every test leaves them healthy."""
     cluster = Cluster(place.api, NAME).create(patroni=SYNCHRONOUS)
     yield cluster
     place.api.call("DELETE", cluster.path)
@@ -56,7 +56,7 @@ def spread(place: KubernetesPlatform) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(place: KubernetesPlatform, spread: Cluster) -> Cluster:
-    eventually(spread.well, "both members are well")
+    eventually(spread.healthy, "both members are well")
     nodes = {place.node_of(pod) for pod in spread.pods()}
     assert len(nodes) == 2, "anti-affinity keeps the members apart"
     return spread
@@ -67,7 +67,7 @@ def timeline(cluster: Cluster) -> int:
 
 
 def same(place: KubernetesPlatform, cluster: Cluster) -> Mapping[str, Any]:
-    """What must not change: pods with their restarts and lasting processes, claims, the primary, the database."""
+    """Return the state that must not change: pods, restarts, lasting processes, claims, primary and database."""
     return {
         "primary": cluster.primary(),
         "timeline": timeline(cluster),
@@ -95,11 +95,11 @@ def test_drain_moves_the_primary_first(
             assert cluster.primary() == heir
             assert timeline(cluster) == before + 1, "one switchover, no failover after it"
             placed = [pod for pod, one in cluster.pods().items() if one["spec"].get("nodeName") == node]
-            assert placed == [], "nothing of it runs there any more"
+            assert placed == [], "none of its pods remains there"
             eventually(lambda: primary in cluster.condition("Degraded").get("message", ""), "the status says who waits")
         finally:
             kubectl("uncordon", node)
-        eventually(cluster.well, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the former primary is back as a replica")
         assert cluster.primary() == heir
         assert writer.lost() == set()
 
@@ -111,7 +111,7 @@ def test_node_loses_power(place: KubernetesPlatform, cluster: Cluster) -> None:
         writer.progress()
         hack("node", node, "off")
         try:
-            # The dead pod keeps its label: nobody of its own can take it off.
+            # The dead pod keeps its label, because its Patroni cannot remove it.
             eventually(lambda: cluster.writable(heir), "the other one takes over")
             writer.progress()
             eventually(
@@ -119,14 +119,14 @@ def test_node_loses_power(place: KubernetesPlatform, cluster: Cluster) -> None:
             )
         finally:
             hack("node", node, "on")
-        eventually(cluster.well, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the former primary is back as a replica")
         writer.progress()
         assert writer.lost() == set()
     assert cluster.primary() == heir
 
 
-def test_container_engine_stands_still(place: KubernetesPlatform, cluster: Cluster) -> None:
-    """Nothing on the node can be started, ended or looked into, and Kubernetes gives it up; the database goes on."""
+def test_container_engine_hangs(place: KubernetesPlatform, cluster: Cluster) -> None:
+    """Kubernetes cannot start, stop or inspect anything on the node and gives it up. The database keeps running."""
     before = same(place, cluster)
     primary = str(before["primary"])
     node = place.node_of(primary)
@@ -141,9 +141,9 @@ def test_container_engine_stands_still(place: KubernetesPlatform, cluster: Clust
             assert same(place, cluster) == before
         finally:
             hack("component", node, "containerd", "on")
-        eventually(cluster.well, "all is said to be well again")
+        eventually(cluster.healthy, "all is said to be well again")
         writer.progress()
-        assert same(place, cluster) == before, "nobody did anything to it"
+        assert same(place, cluster) == before, "the cluster is unchanged"
         assert not writer.errors, "a session did not notice"
         assert writer.lost() == set()
     assert all(sample.writable for sample in sampler.samples if sample.pod == primary)
@@ -155,9 +155,9 @@ def refused(errors: Sequence[str]) -> bool:
 
 
 def test_network_of_a_node_is_cut(place: KubernetesPlatform, cluster: Cluster) -> None:
-    """The primary lives, has clients on its own node, and can ask nobody: it takes no more writes when another does.
+    """The primary runs and has clients on its own node, but is isolated. It stops writing before another one starts.
 
-    Each member is watched from its own node. What was acknowledged on either side is there in the end.
+    Each member is watched from its own node. Every row acknowledged on either side exists at the end.
     """
     before = same(place, cluster)
     primary, heir = str(before["primary"]), cluster.replicas()[0]
@@ -177,7 +177,7 @@ def test_network_of_a_node_is_cut(place: KubernetesPlatform, cluster: Cluster) -
             assert neighbour.acknowledged == acknowledged, "nothing more is acknowledged there"
         finally:
             hack("node", node, "on")
-        eventually(cluster.well, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the former primary is back as a replica")
         writer.progress()
         assert writer.lost() | neighbour.lost() == set()
     assert sampler.two_primaries() == []

@@ -1,4 +1,4 @@
-"""Operations that people ask for by a ``PostgresOperation``, on a real cluster; and the way out when nobody leads."""
+"""``PostgresOperation`` requests on a real cluster, including the failover of a cluster without a leader."""
 
 from __future__ import annotations
 
@@ -26,14 +26,16 @@ def test_restart_and_rebuild(two: Cluster) -> None:
     restarted = ask(two, "Restart", "restart")
     assert restarted["phase"] == "Succeeded", restarted
     assert [step["name"] for step in restarted["steps"]] == [f"restart {replica}", f"restart {two.primary()}"]
-    assert all(moment != before[name] for name, moment in started(two).items())
+    assert all(timestamp != before[name] for name, timestamp in started(two).items())
     rebuilt = ask(two, "Rebuild", "rebuild", member=replica)
     assert rebuilt["message"] == f"{replica} has a new copy and follows the leader"
-    eventually(two.well, "both members are well again")
+    eventually(two.healthy, "both members are well again")
 
 
 def test_a_failover_ends_the_time_without_a_leader(shared: Platform, two: Cluster) -> None:
-    """Patroni is paused, so nobody takes over when the primary dies. The chosen member has every acknowledged row."""
+    """Patroni is paused, so no member takes over when the primary dies. The chosen member has every acknowledged
+    row.
+    """
     lost, heir = two.primary(), two.replicas()[0]
     assert ask(two, "Pause", "pause")["phase"] == "Succeeded"
     with Writer(two) as writer:
@@ -45,14 +47,14 @@ def test_a_failover_ends_the_time_without_a_leader(shared: Platform, two: Cluste
             assert failed_over["message"] == f"{heir} is the leader"
             writer.progress()
         assert ask(two, "Resume", "resume")["phase"] == "Succeeded"
-        eventually(two.well, f"{lost} is back and follows {heir}")
+        eventually(two.healthy, f"{lost} is back and follows {heir}")
         assert two.primary() == heir
         assert writer.lost() == set()
 
 
 @pytest.mark.long
 def test_move_to_smaller_volumes(two: Cluster) -> None:
-    """Each member gets a new claim, while a client goes on writing; nothing that was acknowledged is lost."""
+    """Each member gets a new claim while a client writes. No acknowledged row is lost."""
     before = claims(two)
     two.change(volume={"size": "900Mi"})
     with Writer(two) as writer:
@@ -61,7 +63,7 @@ def test_move_to_smaller_volumes(two: Cluster) -> None:
         assert moved["phase"] == "Succeeded", moved
         writer.progress()
         assert writer.lost() == set()
-    eventually(two.well, "both members are well")
+    eventually(two.healthy, "both members are well")
     after = claims(two)
     assert {size for _, size in after.values()} == {"900Mi"}
     assert not {uid for uid, _ in before.values()} & {uid for uid, _ in after.values()}
@@ -74,7 +76,7 @@ def claims(cluster: Cluster) -> dict[str, tuple[str, str]]:
 
 
 @pytest.mark.long
-def test_who_will_be_cut_off_is_named_before(shared: Platform, two: Cluster) -> None:
+def test_clients_that_will_be_cut_off_are_named_first(shared: Platform, two: Cluster) -> None:
     where = ["--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
     command = [sys.executable, "-m", "pgherd.cli", *where, "switchover", two.name, "--dry-run"]
     with two.connect() as session:

@@ -28,7 +28,7 @@ def place() -> Iterator[KubernetesPlatform]:
 
 
 def test_operator_pods_die_at_random(place: KubernetesPlatform) -> None:
-    """A cluster is made, changed, scaled, all while whoever works on it is killed every few seconds."""
+    """A cluster is created, changed and scaled while the leading operator is killed every few seconds."""
     seed = time.time_ns()
     print(f"seed {seed}")  # noqa: T201 - shown when it fails
     with OperatorDeployment(place) as operators, Killer(operators, seed) as killer:
@@ -61,7 +61,7 @@ def test_operator_pods_die_at_random(place: KubernetesPlatform) -> None:
 
 
 def token(place: KubernetesPlatform, bound_to: str) -> str:
-    """Of the operator, for as long as the Secret ``bound_to``, made here, is there: it ends at once, not in minutes."""
+    """Return an operator token that is bound to a new Secret ``bound_to``, so that it can be revoked at once."""
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": bound_to}}
     uid = place.api.call("POST", f"{place.core}/secrets", secret)["metadata"]["uid"]
     reference = {"kind": "Secret", "apiVersion": "v1", "name": bound_to, "uid": uid}
@@ -69,11 +69,11 @@ def token(place: KubernetesPlatform, bound_to: str) -> str:
 
 
 def test_operator_follows_its_token(place: KubernetesPlatform, tmp_path: Path) -> None:
-    """The token in its file is replaced, the former one ends: the process goes on, and leads all the time."""
+    """The token in the file is replaced and the previous one revoked. The process keeps running and leading."""
     (tmp_path / "token").write_text(token(place, "first"))
     own = place.home / "kubeconfig"
     (tmp_path / "kubeconfig").write_text(json.dumps(with_token_file(own, tmp_path / "token")))
-    former = Api.of_kubeconfig(tmp_path / "kubeconfig", place.api.namespace)
+    previous = Api.of_kubeconfig(tmp_path / "kubeconfig", place.api.namespace)
     assert str(own) in place.operator.command
     command = [str(tmp_path / "kubeconfig") if word == str(own) else word for word in place.operator.command]
     place.operator = Process(
@@ -86,7 +86,7 @@ def test_operator_follows_its_token(place: KubernetesPlatform, tmp_path: Path) -
         holder = place.lease_holder()
         (tmp_path / "token").write_text(token(place, "second"))
         place.api.call("DELETE", f"{place.core}/secrets/first")
-        eventually(lambda: refused(former), "the first token has ended")
+        eventually(lambda: refused(previous), "the first token has ended")
         cluster.change(replicaServiceAnnotations={"token": "second"})
         service = f"{place.core}/services/{cluster.name}-repl"
         eventually(

@@ -1,4 +1,4 @@
-"""Restricted pods and pods that start as root, where a kubelet and a container engine make them what they say."""
+"""Restricted pods and pods that start as root, on a real kubelet and container engine."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def restricted() -> Iterator[Platform]:
 def created(where: Platform, name: str, **spec: object) -> Iterator[Cluster]:
     cluster = Cluster(where.api, name).create(**spec)
     try:
-        eventually(cluster.well, "both members are well")
+        eventually(cluster.healthy, "both members are well")
         yield cluster
     finally:
         where.api.call("DELETE", cluster.path)
@@ -45,7 +45,7 @@ def created(where: Platform, name: str, **spec: object) -> Iterator[Cluster]:
 
 
 def processes(where: Platform, pod: str) -> dict[str, dict[str, str]]:
-    """What the kernel says of Patroni and the postmaster of a pod; nothing where the nodes are not ours."""
+    """Return the kernel's status of a pod's Patroni and postmaster. Empty if the nodes are not ours."""
     assert isinstance(where, KubernetesPlatform)
     found = {}
     for pid, command in where.pids(pod).items():
@@ -79,16 +79,16 @@ def test_a_namespace_that_enforces_the_standard(restricted: Platform, kubectl_pa
         uid = cluster.pods()[primary]["metadata"]["uid"]
         restricted.api.call("DELETE", f"{restricted.core}/pods/{primary}")
         eventually(
-            lambda: primary in cluster.pods() and cluster.pods()[primary]["metadata"]["uid"] != uid, "it is made anew"
+            lambda: primary in cluster.pods() and cluster.pods()[primary]["metadata"]["uid"] != uid, "it is recreated"
         )
-        eventually(cluster.well, "both members are well again")
+        eventually(cluster.healthy, "both members are well again")
         writer.progress()
         assert writer.lost() == set()
 
 
 @pytest.mark.needs("nodes")
 def test_from_root_to_restricted(shared: Platform) -> None:
-    """As the reference starts pods, then restricted by the manifest: a rolling update, and the data is the same."""
+    """Pods start as with the Zalando operator, then the manifest restricts them. The rolling update keeps the data."""
     root = {"spiloRunAsUser": 0, "spiloRunAsGroup": 0}
     with created(shared, "acid-root", patroni=SYNCHRONOUS, **root) as cluster, Writer(cluster) as writer:
         writer.progress()
@@ -100,7 +100,7 @@ def test_from_root_to_restricted(shared: Platform) -> None:
         before = set(cluster.uids().values())
         cluster.change(spiloRunAsUser=None, spiloRunAsGroup=None, podSecurityRestricted=True)
         eventually(
-            lambda: cluster.well() and before.isdisjoint(set(cluster.uids().values())),
+            lambda: cluster.healthy() and before.isdisjoint(set(cluster.uids().values())),
             "both pods are new",
         )
         for pod in cluster.pods().values():
@@ -117,7 +117,7 @@ def test_a_running_cluster_becomes_restricted(shared: Platform) -> None:
         writer.progress()
         before = set(cluster.uids().values())
         cluster.change(podSecurityRestricted=True)
-        eventually(lambda: cluster.well() and before.isdisjoint(set(cluster.uids().values())), "both pods are new")
+        eventually(lambda: cluster.healthy() and before.isdisjoint(set(cluster.uids().values())), "both pods are new")
         for pod in cluster.pods().values():
             assert {"writable-run", "writable-tmp"} <= {volume["name"] for volume in pod["spec"]["volumes"]}
         writer.progress()

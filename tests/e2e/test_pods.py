@@ -1,4 +1,4 @@
-"""What Kubernetes does to pods of a cluster: it evicts them, cannot pull their image, and tells kubectl about them."""
+"""Kubernetes' handling of a cluster's pods: eviction, failed image pulls and kubectl's output."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ def test_eviction_takes_replicas_only(shared: Platform, two: Cluster) -> None:
         assert refusal.value.code == 429
         uids = two.uids()
         evict(shared, replica)
-        eventually(lambda: two.uids().get(replica, uids[replica]) != uids[replica], "the replica's pod is made anew")
-        eventually(two.well, "it follows again")
+        eventually(lambda: two.uids().get(replica, uids[replica]) != uids[replica], "the replica's pod is recreated")
+        eventually(two.healthy, "it follows again")
         assert (two.primary(), two.uids()[primary]) == (primary, uids[primary])
         writer.progress()
         assert writer.lost() == set()
 
 
 def test_image_that_cannot_be_pulled(two: Cluster) -> None:
-    """Costs one replica until it is corrected, and is said; the other copy stays, whatever is retried."""
+    """This costs one replica until it is corrected, and is reported. No retry affects the other member."""
     primary, replica = two.primary(), two.replicas()[0]
     uid = two.uids()[primary]
     with Writer(two) as writer:
@@ -55,13 +55,13 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         writer.progress()
         two.change(dockerImage=None)
-        eventually(two.well, "corrected, it is as before")
+        eventually(two.healthy, "corrected, it is as before")
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         assert writer.lost() == set()
 
 
 def test_kubectl_rollout_and_wait(shared: Platform, two: Cluster, kubectl_path: Path, tmp_path: Path) -> None:
-    """The StatefulSet's strategy is the operator's, which kubectl says; its revision is what all pods have."""
+    """kubectl reports the operator's update strategy, and all pods have the StatefulSet's revision."""
     kubectl = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace)
     said = kubectl("rollout", "status", f"statefulset/{two.name}", "--timeout=60s", fails=True)
     assert "rollout status is only available for RollingUpdate" in said

@@ -1,4 +1,4 @@
-"""PgBouncer beside PostgreSQL: everybody gets in, and nobody loses the way when it moves there or back."""
+"""PgBouncer as a sidecar: all roles can log in, and clients stay served while it moves there or back."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ import psycopg
 import pytest
 
 from clusters import Cluster, example
-from e2e.test_poolers import Client, answer, login, nobody_notices_a_switchover
+from e2e.test_poolers import Client, answer, login, no_client_notices_a_switchover
 from platforms import Platform, eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-pooler-sidecars")]
 
 
 def containers(cluster: Cluster) -> list[list[str]]:
-    """Of each member."""
+    """Return the containers of each member."""
     return [[container["name"] for container in pod["spec"]["containers"]] for pod in cluster.pods().values()]
 
 
@@ -32,11 +32,11 @@ def test_clients_of_a_sidecar_wait_for_a_switchover(shared: Platform, new_cluste
     status = [sys.executable, "-m", "pgherd.cli", *place, "status", cluster.name]
     assert "beside PostgreSQL" in subprocess.run(status, capture_output=True, text=True, check=True).stdout
 
-    nobody_notices_a_switchover(cluster)
+    no_client_notices_a_switchover(cluster)
 
 
 class Visitor(Client):
-    """Connects anew for each transaction, as applications do that keep no sessions."""
+    """A client that reconnects for each transaction."""
 
     def _run(self) -> None:
         while not self._stop.is_set():
@@ -64,5 +64,5 @@ def test_clients_keep_their_way_when_pgbouncer_moves(shared: Platform, new_clust
         eventually(lambda: containers(cluster) == [["postgres"]] * 2, "it has left the database pods")
         cluster.wait_settled(members=2)
         visitor.progress()
-    # Whoever is connected while the service begins to lead elsewhere: localkube cuts them off, Kubernetes does not.
+    # When the Service's target changes, localkube cuts existing connections. Kubernetes does not.
     assert len(visitor.errors) <= 2, visitor.errors

@@ -1,4 +1,4 @@
-"""Connection poolers as clients see them: PgBouncer lets everybody in with their own passwords, and comes back."""
+"""Connection poolers as clients see them: all roles log in with their own passwords, and PgBouncer recovers."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def login(cluster: Cluster, service: str, password: str = "") -> psycopg.Connect
 
 
 def answer(cluster: Cluster, service: str) -> Any:
-    """Who that is, and whether a replica answers; None while nobody is let in."""
+    """Return the session's user and whether a replica answers, or None if the login fails."""
     try:
         with login(cluster, service) as session:
             return session.execute("SELECT current_user::text, pg_is_in_recovery()").fetchone()
@@ -41,7 +41,7 @@ def answer(cluster: Cluster, service: str) -> Any:
         return None
 
 
-def test_poolers_let_everybody_in(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_poolers_accept_all_roles(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(**example("pooler"))
     cluster.wait_settled(members=2)
     eventually(lambda: answer(cluster, "-pooler") == ("app_user", False), "the primary's pooler lets in")
@@ -61,12 +61,12 @@ def test_poolers_let_everybody_in(shared: Platform, new_cluster: Callable[[], Cl
     eventually(lambda: cluster.ask(EXISTS, database="later"), "the function is in later")
 
     # Clients of the primary's pooler wait between two transactions while another member takes over.
-    nobody_notices_a_switchover(cluster)
+    no_client_notices_a_switchover(cluster)
 
 
-def nobody_notices_a_switchover(cluster: Cluster) -> None:
+def no_client_notices_a_switchover(cluster: Cluster) -> None:
     """Four clients of the primary's pooler get no error."""
-    former = cluster.primary()
+    previous = cluster.primary()
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Client(cluster)) for _ in range(4)]
         for client in clients:
@@ -74,12 +74,12 @@ def nobody_notices_a_switchover(cluster: Cluster) -> None:
         assert ask(cluster, "Switchover", "unnoticed")["phase"] == "Succeeded"
         for client in clients:
             client.progress()
-    assert cluster.primary() != former
+    assert cluster.primary() != previous
     assert [error for client in clients for error in client.errors] == []
 
 
 class Client:
-    """One session through the pooler that begins a transaction after the other, each with a write."""
+    """One session through the pooler that runs write transactions continuously."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster, self._stop = cluster, threading.Event()

@@ -1,6 +1,6 @@
-"""What users of the reference rely on (spec lifecycle 10), with nothing but the reference's own ClusterRole: members.
+"""Behavior of members that Zalando users rely on (spec lifecycle 10), with only the Zalando ClusterRole.
 
-Points 3 to 5, 7, 8 and 18; see :mod:`e2e.test_reference_objects`.
+Covers points 3 to 5, 7, 8 and 18. See also :mod:`e2e.test_reference_objects`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ FLAG = "zalando-postgres-operator-rolling-update-required"
 
 @pytest.fixture(scope="module")
 def pair(bare: Platform) -> Iterator[Cluster]:
-    """Every test leaves it with two members that are well."""
+    """A cluster of two members. Every test leaves them healthy."""
     cluster = Cluster(bare.api, "acid-pair").create(patroni=SYNCHRONOUS)
     cluster.wait_settled(members=2)
     yield cluster
@@ -35,7 +35,7 @@ def pair(bare: Platform) -> Iterator[Cluster]:
 def test_settings_reach_patroni_without_new_pods(
     pair: Cluster, bare: Platform, kubectl_path: Path, tmp_path: Path
 ) -> None:
-    """A slot that somebody added in Patroni survives; those of the manifest follow it."""
+    """A slot added directly in Patroni survives. The manifest's slots follow the manifest."""
     kubectl = Kubectl(kubectl_path, bare.kubeconfig, tmp_path, bare.api.namespace)
     pods, primary = pair.uids(), pair.primary()
     slots = {"one": {"type": "physical"}, "two": {"type": "physical"}}
@@ -53,7 +53,7 @@ def test_settings_reach_patroni_without_new_pods(
     address = pair.pods()[primary]["status"]["podIP"]
     by_hand = {"by_hand": {"type": "physical"}}
     asked = pair.api.pool.request("PATCH", f"http://{address}:8008/config", json={"slots": by_hand})
-    assert asked.status == 401, "from outside the pod, nobody steers Patroni without its password"
+    assert asked.status == 401, "outside the pod, Patroni requires its password"
     kubectl("exec", primary, "--", "patronictl", "edit-config", "--force", "--set", "slots.by_hand.type=physical")
     changed = {"type": "logical", "database": "foo", "plugin": "pgoutput"}
     pair.change(patroni={"slots": {"one": None, "two": changed}})
@@ -61,34 +61,34 @@ def test_settings_reach_patroni_without_new_pods(
     for pod in pods:
         where = pair.pods()[pod]["status"]["podIP"]
         eventually(lambda where=where: pair.ask("SHOW max_connections", where) == "60", f"{pod} has the parameter")
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
     assert pair.uids() == pods
 
 
 def test_a_flag_on_the_master_s_pod(pair: Cluster) -> None:
-    """It hands over, and is made anew."""
+    """The primary switches over and is recreated."""
     before, primary = pair.uids(), pair.primary()
     marks = {"metadata": {"annotations": {FLAG: "true"}}}
     pair.api.merge(f"{pair.core}/pods/{primary}", marks)
     eventually(lambda: pair.uids().get(primary, before[primary]) != before[primary], "its pod is another one")
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
     assert pair.primary() != primary
     assert {name: uid for name, uid in pair.uids().items() if name != primary}.items() <= before.items()
 
 
 @pytest.mark.long  # tests/plan/test_template.py has the rule
 def test_lazy_image(bare: Platform, pair: Cluster) -> None:
-    """Pods keep their image until they are made anew, or until the option goes."""
+    """Pods keep their image until they are recreated or the option is removed."""
     path = f"{bare.apps}/statefulsets/{pair.name}"
-    former = bare.api.get(path)["spec"]["template"]["spec"]["containers"][0]["image"]
+    previous = bare.api.get(path)["spec"]["template"]["spec"]["containers"][0]["image"]
     # Another name of the same image.
-    image = former.removeprefix("docker.io/") if former.startswith("docker.io/") else f"{former}-2"
+    image = previous.removeprefix("docker.io/") if previous.startswith("docker.io/") else f"{previous}-2"
     before = pair.uids()
     bare.settings(enable_lazy_spilo_upgrade=True, docker_image=image)
     eventually(
         lambda: bare.api.get(path)["spec"]["template"]["spec"]["containers"][0]["image"] == image, "the StatefulSet"
     )
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
     assert pair.uids() == before
     (replica,) = pair.replicas()
     bare.api.call("DELETE", f"{bare.core}/pods/{replica}")
@@ -97,11 +97,11 @@ def test_lazy_image(bare: Platform, pair: Cluster) -> None:
         return {name: pod["spec"]["containers"][0]["image"] for name, pod in pair.pods().items()}
 
     eventually(lambda: images().get(replica) == image, "the deleted pod comes back with it")
-    eventually(pair.well, "both are well")
-    assert sorted(images().values()) == sorted([former, image])
+    eventually(pair.healthy, "both are well")
+    assert sorted(images().values()) == sorted([previous, image])
     bare.settings(enable_lazy_spilo_upgrade=False)
     eventually(lambda: set(images().values()) == {image}, "the other follows")
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
 
 
 @pytest.mark.long  # test_life.py scales, test_claims.py has the claims
@@ -124,7 +124,7 @@ def test_scaling_and_claims(bare: Platform, pair: Cluster) -> None:
     pair.wait_settled(members=1)
     assert claims() == {"0", "1"}
     pair.change(numberOfInstances=2)
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
 
 
 @pytest.mark.long  # test_standbys.py has a standby
@@ -145,9 +145,9 @@ def test_standby_from_copied_secrets(bare: Platform, pair: Cluster) -> None:
     eventually(lambda: bare.api.find(standby.path) is None, "it is deleted")
 
 
-@pytest.mark.long  # tests/desired has the pods, tests/plan/test_template.py that they are made anew
+@pytest.mark.long  # tests/desired checks the pods, and tests/plan/test_template.py that they are recreated
 def test_nodes(bare: Platform, pair: Cluster) -> None:
-    """What the configuration says about nodes makes all pods anew."""
+    """Changing the node options recreates all pods."""
     ready = {"lifecycle-status": "ready"}
     for node in bare.api.get("/api/v1/nodes")["items"]:
         bare.api.merge(f"/api/v1/nodes/{node['metadata']['name']}", {"metadata": {"labels": ready}})
@@ -162,7 +162,7 @@ def test_nodes(bare: Platform, pair: Cluster) -> None:
         }
     )
     eventually(lambda: not before & set(pair.uids().values()), "both pods are new")
-    eventually(pair.well, "both are well")
+    eventually(pair.healthy, "both are well")
     for pod in pair.pods().values():
         assert tolerated in pod["spec"]["tolerations"]
         assert {"nodeAffinity", "podAntiAffinity"} <= pod["spec"]["affinity"].keys()

@@ -1,8 +1,7 @@
-"""What users of the reference rely on (spec lifecycle 10), with nothing but the reference's own ClusterRole: objects.
+"""Behavior of objects that Zalando users rely on (spec lifecycle 10), with only the Zalando ClusterRole.
 
-Points 2, 9 to 12, 15 to 17 and 19; :mod:`e2e.test_reference_members` has those about members. Left to later issues:
-1 (the HTTP API) to "Say before, show during, explain after", 6 to "Major upgrades", 13 and 14 to "People, roles and
-databases".
+Covers points 2, 9 to 12, 15 to 17 and 19. :mod:`e2e.test_reference_members` covers those about members. The tests of
+the HTTP API, of upgrades and of roles cover points 1, 6, 13 and 14.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ POOLERS = "application%3Ddb-connection-pooler"
 
 @pytest.fixture(scope="module")
 def paper_cluster(bare: Platform) -> Iterator[Cluster]:
-    """Of no members."""
+    """A cluster without members."""
     cluster = Cluster(bare.api, "acid-forms").create(numberOfInstances=0)
     yield cluster
     bare.api.call("DELETE", cluster.path)
@@ -31,7 +30,7 @@ def paper_cluster(bare: Platform) -> Iterator[Cluster]:
 
 @pytest.fixture(scope="module")
 def single(bare: Platform) -> Cluster:
-    """Of one member; the last test deletes it."""
+    """A cluster of one member. The last test deletes it."""
     return Cluster(bare.api, "acid-single").create(numberOfInstances=1)
 
 
@@ -87,7 +86,7 @@ def test_services(bare: Platform, paper_cluster: Cluster) -> None:
 
     eventually(lambda: all_are("LoadBalancer"), "load balancers with all annotations")
     paper_cluster.change(enableMasterLoadBalancer=False, enableReplicaLoadBalancer=False)
-    eventually(lambda: all_are("ClusterIP"), "no load balancers any more")
+    eventually(lambda: all_are("ClusterIP"), "no load balancer is left")
     assert {key: one["metadata"]["uid"] for key, one in paper_cluster.children("services").items()} == born
 
 
@@ -114,7 +113,7 @@ def pooler_objects(cluster: Cluster) -> tuple[int, int, int]:
 
 
 def test_poolers(bare: Platform, single: Cluster) -> None:
-    """With exact numbers of everything; a Deployment that somebody made under the name is overwritten."""
+    """All object counts are exact. An existing Deployment with the same name is overwritten."""
     labels = {
         "application": "db-connection-pooler",
         "cluster-name": single.name,
@@ -142,7 +141,7 @@ def test_poolers(bare: Platform, single: Cluster) -> None:
 
 
 def test_additional_owner_roles(bare: Platform, single: Cluster) -> None:
-    """They win over a membership in the wrong direction."""
+    """They override a membership in the opposite direction."""
     eventually(lambda: single.ask("SELECT to_regrole('zalando') IS NOT NULL"), "the owner is made")
     with single.connect() as session:
         session.execute("CREATE ROLE caretaker")
@@ -159,7 +158,7 @@ def stream(application: str, table: str) -> dict[str, Any]:
 
 
 def test_event_streams(bare: Platform, single: Cluster) -> None:
-    """For tables that exist; what is removed is cleaned up, what people made stays."""
+    """Streams cover existing tables. Removed streams are cleaned up, and objects that users created stay."""
     objects = f"{bare.api.root('zalando.org/v1')}/fabriceventstreams"
     eventually(lambda: single.ask("SELECT count(*) = 1 FROM pg_database WHERE datname = 'foo'"), "the database is made")
     with single.connect(database="foo") as session:
@@ -187,8 +186,10 @@ def test_event_streams(bare: Platform, single: Cluster) -> None:
 
 
 def owners(cluster: Cluster) -> dict[str, bool]:
-    """Every child, and whether it has one; but for the Secret of a role that streams had, which is left alone, and the
-    history, which always has one."""
+    """Return whether each child has an owner.
+
+    The Secret of a removed stream role is omitted because it is left alone, and the history because it always has one.
+    """
     kinds = {"statefulsets": "apps/v1", "poddisruptionbudgets": "policy/v1"}
     kinds |= dict.fromkeys(("services", "secrets", "configmaps"), "v1")
     return {
@@ -200,7 +201,7 @@ def owners(cluster: Cluster) -> dict[str, bool]:
 
 
 def test_owner_references(bare: Platform, single: Cluster) -> None:
-    """On all children, Patroni's own among them; switched off, they go everywhere."""
+    """They are set on all children, including Patroni's own. Turning the option off removes them everywhere."""
     eventually(lambda: f"configmaps/{single.name}-leader" in owners(single), "Patroni's objects are there")
     bare.settings(kubernetes={"enable_owner_references": True})
     eventually(lambda: all(owners(single).values()), "all have an owner")
@@ -210,11 +211,11 @@ def test_owner_references(bare: Platform, single: Cluster) -> None:
     kinds = ("pods", "secrets", "persistentvolumeclaims")
     eventually(lambda: not any(owned.children(kind) for kind in kinds), "everything goes")
     bare.settings(kubernetes={"enable_owner_references": False})
-    eventually(lambda: not any(owners(single).values()), "nobody has an owner")
+    eventually(lambda: not any(owners(single).values()), "no child has an owner")
 
 
 def test_deletion_protection(bare: Platform, single: Cluster) -> None:
-    """What a refused deletion leaves is taken up again; then all goes but Secrets and volumes, which are to stay."""
+    """The objects left by a refused deletion are adopted again. Then all except Secrets and volumes are deleted."""
     eventually(single.settled, "it is well")
     bare.settings(
         kubernetes={
@@ -237,6 +238,6 @@ def test_deletion_protection(bare: Platform, single: Cluster) -> None:
     assert single.uids() == pods
     bare.api.call("DELETE", single.path)
     gone = {"pods": "v1", "services": "v1", "configmaps": "v1", "statefulsets": "apps/v1"}
-    eventually(lambda: not any(single.children(*one) for one in gone.items()), "nothing runs any more")
+    eventually(lambda: not any(single.children(*one) for one in gone.items()), "nothing is left running")
     assert single.children("secrets")
     assert single.children("persistentvolumeclaims")

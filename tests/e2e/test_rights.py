@@ -1,6 +1,6 @@
-"""The chart grants what operator and database pods use, and nothing else: judged after everything else has run.
+"""The chart grants only permissions that the operator and database pods use. This runs after all other tests.
 
-That nothing is used which is not granted, each platform says at its end (:meth:`operator_account.Account.check`).
+Each platform checks the opposite direction at its end (:meth:`operator_account.Account.check`).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ RARE: Mapping[str, Mapping[str, str]] = {
         "update pods": OTHER_PATRONI,
     },
 }
-"""What is granted for a path that the tests do not take, and why. Whatever they come to take is to leave this list."""
+"""Permissions for paths that no test takes, with the reason. Remove an entry once a test uses it."""
 
 BY_CHANCE: Mapping[str, Mapping[str, str]] = {
     OPERATOR: {"get events": "an operator says again what a former one had said, and the event is still there"},
@@ -43,7 +43,7 @@ BY_CHANCE: Mapping[str, Mapping[str, str]] = {
         "get endpoints": "the same",
     },
 }
-"""What one run uses and another does not."""
+"""Permissions that only some runs use."""
 
 
 @pytest.mark.parametrize("whose", [OPERATOR, PODS])

@@ -1,4 +1,4 @@
-"""``examples/s3.yaml`` as somebody uses it who has an S3 store with TLS: archive, proofs, a dropped table, dumps."""
+"""``examples/s3.yaml`` with an S3 store over TLS: archiving, verification, a dropped table and dumps."""
 
 from __future__ import annotations
 
@@ -45,18 +45,18 @@ def _of_this_machine(configuration: dict[str, Any]) -> dict[str, Any]:
     return {**configuration, "enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
 
 
-def test_a_dropped_table_comes_back_from_a_store_with_tls(store: Platform) -> None:
+def test_a_dropped_table_is_recovered_from_a_store_with_tls(store: Platform) -> None:
     cluster = Cluster(store.api, "acid-stored").create(numberOfInstances=1, enableLogicalBackup=True)
     cluster.wait_settled(members=1)
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "the first base backup is there")
     assert cluster.condition("Archiving")["status"] == "True"
     with cluster.connect() as session:
         session.execute("CREATE TABLE customer AS SELECT generate_series(1, 1000) AS number")
-        moment = session.execute("SELECT clock_timestamp()").fetchone()
+        timestamp = session.execute("SELECT clock_timestamp()").fetchone()
         session.execute("DROP TABLE customer")
-    assert moment is not None
+    assert timestamp is not None
     where = ["--kubeconfig", str(store.kubeconfig), "-n", store.api.namespace]
-    at = moment[0].astimezone(UTC).isoformat()
+    at = timestamp[0].astimezone(UTC).isoformat()
     command = [sys.executable, "-m", "pgherd.cli", *where, "restore", cluster.name, "--at", at, "--yes"]
     subprocess.run(command, check=True, capture_output=True, text=True)
     then = Cluster(store.api, f"{cluster.name}-then")

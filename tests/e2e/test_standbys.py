@@ -1,4 +1,4 @@
-"""A standby cluster takes the writes from its source, gives them back, and goes on alone when the source is gone."""
+"""A standby cluster takes over from its source, hands back, and continues alone when the source is lost."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ IN_RECOVERY = "SELECT pg_is_in_recovery()"
 
 
 def command(platform: Platform, *words: str) -> str:
-    """What ``pgherd`` says. AssertionError when it fails."""
+    """Return the output of ``pgherd``. Raise AssertionError if it fails."""
     place = ["--kubeconfig", str(platform.kubeconfig), "-n", platform.api.namespace]
     done = subprocess.run(
         [sys.executable, "-m", "pgherd.cli", *place, *words, "--yes"],

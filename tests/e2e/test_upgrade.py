@@ -1,4 +1,4 @@
-"""A higher version in the manifest: the operator upgrades the cluster in place, while a client goes on writing."""
+"""A higher version in the manifest: the operator upgrades the cluster in place while a client writes."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_a_raised_version_upgrades_the_cluster(new_cluster: Callable[[], Cluster
 def test_the_script_of_the_reference_s_image(
     shared: Platform, new_cluster: Callable[[], Cluster], kubectl_path: Path, tmp_path: Path
 ) -> None:
-    """A stand-in that keeps its contract (:mod:`reference_upgrade`): one failure with its reason, then the upgrade."""
+    """Uses a stand-in for the script (:mod:`reference_upgrade`): one failure with its reason, then the upgrade."""
     kubectl = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace)
     cluster = new_cluster().create(numberOfInstances=1, postgresql={"version": "17"})
     cluster.wait_settled(members=1)

@@ -34,13 +34,13 @@ POSSIBLE = sorted(VARIATIONS.keys() - HELD_BACK.keys())
 
 
 def changed(observed: Observed, spec: Mapping[str, Any], options: Mapping[str, Any]) -> World:
-    wanted = parse_postgresql(manifest(**spec))
-    return World(replace(observed, manifest=wanted), wanted, configuration(**options), NOW)
+    desired = parse_postgresql(manifest(**spec))
+    return World(replace(observed, manifest=desired), desired, configuration(**options), NOW)
 
 
 @cache
-def living(name: str) -> Observed:
-    """A cluster that was made from nothing, for the base of this variation."""
+def running(name: str) -> Observed:
+    """Return a newly created, running cluster for the base of this variation."""
     spec = dict(VARIATIONS[name].base)
     nothing = make_cluster([], spec=spec, without="everything").observed
     world = changed(nothing, spec, {})
@@ -53,9 +53,9 @@ def is_whole(ahead: Forecast) -> bool:
 
 
 @pytest.mark.parametrize("name", VARIATIONS)
-def test_a_change_comes_to_an_end_and_can_be_taken_back(name: str) -> None:
+def test_a_change_finishes_and_can_be_reverted(name: str) -> None:
     variation: Variation = VARIATIONS[name]
-    world = changed(living(name), {**variation.base, **variation.spec}, variation.options)
+    world = changed(running(name), {**variation.base, **variation.spec}, variation.options)
     ahead = until_settled(world)
     assert not ahead.unforeseen
     assert all(HELD_BACK[name] in blocked.because for blocked in ahead.blocked)
@@ -66,7 +66,7 @@ def test_a_change_comes_to_an_end_and_can_be_taken_back(name: str) -> None:
 @settings(deadline=None, max_examples=50)
 @given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=5))
 def test_changes_that_follow_each_other_come_to_an_end(names: list[str]) -> None:
-    observed = living(names[0])
+    observed = running(names[0])
     for name in names:
         variation = VARIATIONS[name]
         world = changed(observed, {**variation.base, **variation.spec}, variation.options)

@@ -30,7 +30,7 @@ def test_an_upgrade_announces_its_pause() -> None:
 
 
 def test_writes_pause_for_a_part_of_a_step() -> None:
-    """Its end comes when the operator sees the cluster healthy again, which is later."""
+    """Its end is recorded later, when the operator sees the cluster healthy again."""
     began = datetime.fromisoformat("2026-03-01T12:00:00+00:00")
     step = RecordedStep("a", "b", "Switchover", began, "switchover", ended=True, seconds=12.0, paused=1.9)
     failed = RecordedStep("a", "b", "Switchover", began, "switchover", ended=True, seconds=90.0, paused=80, failed="x")

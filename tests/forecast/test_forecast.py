@@ -1,4 +1,4 @@
-"""All steps that a change brings, written out by hand. ``tests/e2e`` compares with what the operator then does."""
+"""The expected steps of each change, written out. ``tests/e2e`` compares forecasts with the real operator."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def version(**parameters: str) -> dict[str, Any]:
     return {"postgresql": {"version": "18", "parameters": parameters}}
 
 
-def test_a_cluster_that_is_as_wanted_has_nothing_ahead() -> None:
+def test_an_up_to_date_cluster_has_no_steps() -> None:
     assert steps([LEADER, REPLICA]) == []
 
 
@@ -82,7 +82,7 @@ def test_a_parameter_restarts_replicas_first_where_it_has_to() -> None:
 
 
 @pytest.mark.parametrize("state", ["starting", "running"])
-def test_a_replica_that_still_comes_up_is_restarted_like_the_others(state: str) -> None:
+def test_a_starting_replica_is_restarted_like_the_others(state: str) -> None:
     ahead = steps([LEADER, REPLICA.but(state=state)], spec=version(max_locks_per_transaction="128"), was={})
     assert ahead[-2:] == [f"2 restart PostgreSQL in {ONE}", f"3 restart PostgreSQL in {ZERO}"]
 
@@ -92,7 +92,7 @@ def test_a_smaller_max_connections_reaches_the_primary_first() -> None:
     assert ahead[-2:] == [f"2 restart PostgreSQL in {ZERO}", f"3 restart PostgreSQL in {ONE}"]
 
 
-def test_a_smaller_max_connections_comes_after_the_rolling_update() -> None:
+def test_a_smaller_max_connections_follows_the_rolling_update() -> None:
     ahead = steps(
         [LEADER, REPLICA, REPLICA],
         spec={**version(max_connections="50"), **LARGE},
@@ -110,7 +110,7 @@ def test_a_smaller_max_connections_comes_after_the_rolling_update() -> None:
 
 
 def test_a_replica_that_waits_for_its_primary_is_restarted_in_a_minute() -> None:
-    """The look falls between the restart of the primary and those of its replicas."""
+    """The cluster is observed between the restart of the primary and those of its replicas."""
     waits = REPLICA.but(pending=(("max_connections", "200", "50"),))
     assert steps([LEADER.but(postmaster="2026-03-02 11:59:50+00:00"), waits]) == [f"2 restart PostgreSQL in {ONE}"]
 
@@ -142,7 +142,7 @@ def ahead_of(cluster: Cluster, **changes: Any) -> Forecast:
 
 
 def test_a_cluster_that_fell_asleep_after_an_upgrade_is_not_upgraded_again_when_it_wakes() -> None:
-    """No server says then which version its data have, and its pods began with the former one."""
+    """No server can report the data's version then, and the pods started with the previous one."""
     asleep = {"numberOfInstances": 1, "hibernated": True, "postgresql": {"version": "17"}}
     awake = {"numberOfInstances": 1, "postgresql": {"version": "18"}}
     done = {"phase": "Succeeded", "completionTime": "2026-03-02T11:59:40Z"}
@@ -170,7 +170,7 @@ def test_a_new_cluster_takes_as_long_as_its_pods() -> None:
     assert start.seconds == 30.0
 
 
-def test_what_waits_for_a_window_begins_when_it_opens() -> None:
+def test_a_change_that_waits_for_a_window_begins_when_it_opens() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=WINDOW)
     leader, replica = cluster.observed.instances
     ahead = ahead_of(cluster, instances=(replace(leader, node="node-a"), replica), leaving=CORDONED)
@@ -212,7 +212,7 @@ def test_an_unapproved_operation_is_held_back() -> None:
     assert blocked.because == "waits for approval: set spec.approved to true"
 
 
-def test_a_persons_operation_goes_before_a_rolling_update() -> None:
+def test_a_requested_operation_precedes_a_rolling_update() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=LARGE, was=SMALL, extra=[operation("Restart")])
     recreated = next(item for item in ahead_of(cluster).steps if item.step.describe().startswith("recreate"))
     assert recreated.waits_for == ("PostgresOperation wish goes first",)
@@ -272,7 +272,7 @@ def test_objects_are_read_as_caches_read_them() -> None:
 
 
 def test_a_pooler_moves_beside_postgresql_and_back() -> None:
-    """The service moves when all pods are there that it leads to from then on, and what it has left goes afterwards."""
+    """The Service moves once all its new pods exist. The objects that it no longer uses are removed afterwards."""
     own = {"enableConnectionPooler": True}
     beside = {**own, "connectionPooler": {"sidecar": True}}
     assert steps([LEADER, REPLICA], spec=beside, was=own) == [

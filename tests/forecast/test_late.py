@@ -1,8 +1,8 @@
-"""A forecast stays right when passes see the world late, and its parts in any order.
+"""A forecast stays correct if passes observe changes late and in any order.
 
-The forecast lets everything come to rest between two passes. Here pods come and go, members join, follow and hear of
-their configuration only between some of them, one before the other or long after it. What clients notice has to be the
-same, in the same order: a pass that sees less than there is waits, and does nothing else instead.
+The forecast lets everything settle between two passes. Here pods, members and their configuration change only between
+some passes, in any order. Clients must notice the same effects in the same order: a pass with incomplete observations
+waits instead of doing something else.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from desired.variations import VARIATIONS
-from forecast.test_changes import POSSIBLE, changed, living
+from forecast.test_changes import POSSIBLE, changed, running
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.simulation import TRANSITIONS
@@ -35,7 +35,7 @@ def noticed(steps: list[Step]) -> list[str]:
 
 
 def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Step]:
-    """All steps, while between the first passes only this happens, and everything between the later ones."""
+    """Return all steps. Only these events happen between the first passes, and all events between the later ones."""
     steps: list[Step] = []
     for number in range(PASSES):
         plan = plan_cluster(world.cluster)
@@ -53,7 +53,7 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
 
 @settings(deadline=None, max_examples=GENERATED)
 @given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
-def test_what_clients_notice_does_not_depend_on_when_it_is_seen(
+def test_client_impact_does_not_depend_on_observation_delays(
     names: list[str], members: int, between: list[list[Callable[[World], None]]]
 ) -> None:
     spec: dict[str, Any] = dict(VARIATIONS[names[0]].base)
@@ -61,7 +61,7 @@ def test_what_clients_notice_does_not_depend_on_when_it_is_seen(
     for name in names:
         spec |= {**VARIATIONS[name].base, **VARIATIONS[name].spec}
         options |= VARIATIONS[name].options
-    start = changed(living(names[0]), {**spec, "numberOfInstances": members}, options)
+    start = changed(running(names[0]), {**spec, "numberOfInstances": members}, options)
     ahead = until_settled(replace(start))
     assert not ahead.unforeseen
     assert noticed(late(start, between)) == noticed([item.step for item in ahead.steps])

@@ -9,7 +9,7 @@ import yaml
 
 ROOT = Path(__file__).parent
 
-#: What stands for every drawn password in the golden files.
+# Replaces every generated password in the golden files.
 PASSWORD = "<64 random alphanumerics>"
 
 BEYOND = {"a": (), "b": tuple(f"PodDisruptionBudget/acid-shop-{name}" for name in ("pooler", "pooler-repl")), "c": ()}

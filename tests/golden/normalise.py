@@ -41,7 +41,7 @@ _KEPT_EMPTY = ("emptyDir", "securityContext")
 
 
 def normalised(manifest: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the object without what does not count."""
+    """Return the object without irrelevant fields."""
     object_: dict[str, Any] = json.loads(json.dumps(revealed(manifest)))
     object_.pop("status", None)
     _metadata(object_.get("metadata", {}))
@@ -68,7 +68,7 @@ def _statefulset(object_: dict[str, Any]) -> None:
 
 
 def _deployment(object_: dict[str, Any]) -> None:
-    """``minReadySeconds`` is ours: the reference replaces all pods of a pooler within seconds."""
+    """Remove ``minReadySeconds``, which only pgherd sets. The Zalando operator replaces all pooler pods at once."""
     _drop(object_["spec"], {"revisionHistoryLimit": 10, "progressDeadlineSeconds": 600, "strategy": _ROLLING})
     _drop(object_["spec"], {"minReadySeconds": MIN_READY_SECONDS})
     _template(object_["spec"]["template"])

@@ -1,4 +1,4 @@
-"""What may be taken away from the nodes of `make kubernetes`, and what goes on all the same: a pod on the node."""
+"""Faults on the nodes of `make kubernetes`, and their effects on a pod on the node."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ pytestmark = [
 
 
 def status() -> dict[str, str]:
-    """Machine to what `status` says of it."""
+    """Return machine → its line in `status`."""
     lines = hack("status").splitlines()
     return {name: line for line in lines if (name := line.partition(" ")[0]) in ("control-plane", NODE, OTHER)}
 
 
 def answers(address: str, port: int) -> bool:
-    """Whether anybody is there, be it to say that nobody listens."""
+    """True if the host responds, even with a refused connection."""
     try:
         socket.create_connection((address, port), timeout=2).close()
     except ConnectionRefusedError:
@@ -52,7 +52,7 @@ def containerd_answers() -> bool:
 
 
 def process(component: str) -> str:
-    """Its process id inside the node; empty if it has none."""
+    """Return its pid inside the node, or "" if it has none."""
     return (Path(os.environ["PGHERD_KUBERNETES_HOME"]) / NODE / "services" / component / "supervise/pid").read_text()
 
 
@@ -62,7 +62,7 @@ def ready(found: Any) -> bool:
 
 
 def running(container: str) -> bool:
-    """By its control group: Kubernetes need not know."""
+    """Check the control group, because Kubernetes may not know the state."""
     for path in Path("/proc").glob("[0-9]*/cgroup"):
         with contextlib.suppress(OSError):
             if container in path.read_text():
@@ -95,7 +95,7 @@ def container_of(pod: Any) -> str:
     return str(pod["status"]["containerStatuses"][0]["containerID"].rpartition("/")[2])
 
 
-def test_a_frozen_containerd_answers_nobody_and_its_pods_go_on(api: Api, pod: Any) -> None:
+def test_a_frozen_containerd_does_not_answer_and_its_pods_keep_running(api: Api, pod: Any) -> None:
     before = process("containerd")
     hack("component", NODE, "containerd", "freeze")
     assert not containerd_answers()
@@ -105,12 +105,12 @@ def test_a_frozen_containerd_answers_nobody_and_its_pods_go_on(api: Api, pod: An
     assert running(container_of(pod))
     hack("component", NODE, "containerd", "on")
     eventually(containerd_answers, "containerd goes on")
-    assert process("containerd") == before, "it was started anew"
+    assert process("containerd") == before, "it was restarted"
     assert "frozen" not in status()[NODE]
     assert api.get(POD)["status"]["containerStatuses"] == pod["status"]["containerStatuses"]
 
 
-def test_what_is_frozen_can_be_ended() -> None:
+def test_a_frozen_component_can_be_stopped() -> None:
     before = process("kube-proxy")
     hack("component", NODE, "kube-proxy", "freeze")
     hack("component", NODE, "kube-proxy", "off")
@@ -118,11 +118,11 @@ def test_what_is_frozen_can_be_ended() -> None:
     with pytest.raises(subprocess.CalledProcessError):
         hack("component", NODE, "kube-proxy", "freeze")
     hack("component", NODE, "kube-proxy", "on")
-    eventually(lambda: process("kube-proxy") not in ("", before), "kube-proxy was started anew")
+    eventually(lambda: process("kube-proxy") not in ("", before), "kube-proxy was restarted")
     assert not re.search("frozen|off", status()[NODE])
 
 
-def test_a_node_whose_network_is_cut_goes_on_alone(api: Api, pod: Any) -> None:
+def test_a_node_whose_network_is_cut_keeps_running(api: Api, pod: Any) -> None:
     address, kubelet = pod["status"]["podIP"], process("kubelet")
     node = pod["status"]["hostIP"]
     assert answers(node, KUBELET)

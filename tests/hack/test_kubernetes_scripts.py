@@ -133,12 +133,12 @@ def test_a_claim_becomes_a_volume_of_the_chosen_node(tmp_path: Path) -> None:
     [
         ({"cgroup.procs": "1\n"}, ""),
         ({"cgroup.procs": "", "cgroup.type": "domain\n"}, ""),
-        ({"cgroup.procs": "1\n", "cgroup.type": "domain\n"}, "Cure: mkdir"),
+        ({"cgroup.procs": "1\n", "cgroup.type": "domain\n"}, "To fix: mkdir"),
         ({"cgroup.controllers": "cpu pids\n"}, "no control groups for memory"),
     ],
     ids=["a machine", "a container that made room", "a container", "a controller not handed down"],
 )
-def test_what_stands_against_control_groups_of_version_2(
+def test_obstacles_to_control_groups_of_version_2(
     files: dict[str, str], said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     groups = importlib.import_module("groups")

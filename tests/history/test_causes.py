@@ -14,7 +14,7 @@ from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.history.causes import NOT_SHOWN, News, causes_of, handled, last_writer, settings_of
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
-from pgherd.history.recording import Moment, begin
+from pgherd.history.recording import Times, begin
 from pgherd.history.sentences import reasons
 from pgherd.plan.plan import Plan
 from plan.worlds import LEADER, REPLICA, plan
@@ -45,7 +45,7 @@ def test_each_field_is_named_with_both_values_and_who_wrote_it() -> None:
     ]
 
 
-def test_values_that_may_be_secrets_are_neither_kept_nor_told() -> None:
+def test_values_that_may_be_secrets_are_neither_stored_nor_shown() -> None:
     before = resource(1, env=[{"name": "TOKEN", "value": "hush"}], clone={"s3_secret_access_key": "hush"})
     after = resource(2, env=[{"name": "TOKEN", "value": "hush2"}], clone={"s3_secret_access_key": "hush2"})
     assert b"hush" not in msgspec.json.encode(handled(Ledger(), before, {}))
@@ -94,7 +94,7 @@ def test_a_reinitialized_replica_is_attributed_to_its_operation_and_not_to_the_p
     assert not plan(diverged).effects
     request = operation("Rebuild", member="acid-demo-1")
     rebuild = plan(diverged, extra=[request])
-    before, entry = begin(ledger, rebuild, causes_of(ledger, cluster, rebuild, News()), Moment(AT, AT)).entries
+    before, entry = begin(ledger, rebuild, causes_of(ledger, cluster, rebuild, News()), Times(AT, AT)).entries
     assert before == change
     assert entry.causes == (Cause(Origin.OPERATION, note=request["metadata"]["name"]),)
     assert [step.kind for step in entry.steps] == ["RebuildMember"]

@@ -36,7 +36,7 @@ def test_passwords_elsewhere_are_not_shown_either() -> None:
     assert told == ["data.a_password: <redacted> → <redacted>"]
 
 
-def test_values_of_variables_are_not_shown_whatever_they_are_called() -> None:
+def test_values_of_variables_are_hidden_regardless_of_their_names() -> None:
     """The key of a storage account stands in a CronJob in clear text, as with the Zalando operator."""
 
     def pod(*containers: dict[str, object]) -> dict[str, object]:

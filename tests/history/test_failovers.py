@@ -32,7 +32,7 @@ def test_an_automatic_failover_is_told_once() -> None:
     assert note_failovers(ledger, changes, NOW) == ledger
 
 
-def test_a_failover_is_never_said_to_have_gone_unnoticed() -> None:
+def test_a_failover_is_never_reported_as_without_impact() -> None:
     """The write pause was not measured."""
     alone = note_failovers(Ledger(timeline=1), read_changes(patronis((1, NOW))), NOW).entries[0]
     during = structs.replace(alone, forecast=(), steps=(RecordedStep("grow", "", "Grow", NOW, ended=True),))
@@ -42,7 +42,7 @@ def test_a_failover_is_never_said_to_have_gone_unnoticed() -> None:
     assert list(outcome(during)) == [unmeasured, "not in the forecast: another member took over"]
 
 
-def test_the_first_look_tells_nothing_of_the_past() -> None:
+def test_the_first_observation_reports_no_past_failovers() -> None:
     ledger = note_failovers(Ledger(), read_changes(patronis((1, NOW), (2, NOW))), NOW)
     assert (notes(ledger), ledger.timeline) == ([], 3)
 
@@ -56,7 +56,7 @@ def test_a_switchover_of_ours_explains_its_timeline_and_no_later_one() -> None:
     assert notes(ledger) == ["demo-2 took over from demo-1 (timeline 3)"]
 
 
-def test_a_failover_soon_after_a_switchover_is_told() -> None:
+def test_a_failover_soon_after_a_switchover_is_reported() -> None:
     """This holds whether both timelines are new or the switchover's is known already."""
     step = RecordedStep("switch over", "", "Switchover", NOW, impact=Impact.SWITCHOVER, ended=True, seconds=4)
     entry = Entry(number=1, began=NOW, steps=(step,), ended=NOW + timedelta(seconds=9))
@@ -68,7 +68,7 @@ def test_a_failover_soon_after_a_switchover_is_told() -> None:
         ]
 
 
-def test_failovers_are_told_also_after_an_upgrade() -> None:
+def test_failovers_are_also_reported_after_an_upgrade() -> None:
     """The new data begin with a low timeline, or return to one."""
     ledger = note_failovers(Ledger(timeline=65538), read_changes(patronis((1, NOW))), NOW)
     assert notes(ledger) == []
@@ -101,7 +101,7 @@ def test_old_patroni_and_broken_annotations() -> None:
     assert read_changes("") == read_changes("[[1]]") == read_changes("nonsense") == ()
 
 
-def test_a_primary_that_comes_back_is_not_called_another_member() -> None:
+def test_a_returning_primary_is_not_reported_as_another_member() -> None:
     """Everything had stopped, and the same member leads again, on a new timeline."""
     ledger = note_failovers(Ledger(timeline=2), read_changes(patronis((1, NOW), (2, NOW), leader="demo-1")), NOW)
     [entry] = ledger.entries

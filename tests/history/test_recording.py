@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from pgherd.facts.key import Key
 from pgherd.history.durations import measured
 from pgherd.history.ledger import Cause, Ledger, Origin
-from pgherd.history.recording import LONGEST, Moment, add_forecast, begin, fail, identity, rest, rested
+from pgherd.history.recording import LONGEST, Times, add_forecast, begin, fail, identity, rest, rested
 from pgherd.history.sentences import deviations, outcome
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
@@ -24,12 +24,12 @@ def plan(*steps: Step) -> Plan:
     return Plan(Key("default", "demo"), (Section("rolling update", steps),))
 
 
-def at(seconds: float, leading_since: datetime = START) -> Moment:
-    return Moment(START + timedelta(seconds=seconds), leading_since)
+def at(seconds: float, leading_since: datetime = START) -> Times:
+    return Times(START + timedelta(seconds=seconds), leading_since)
 
 
 def told(ledger: Ledger) -> list[str]:
-    """Each step with what is known of its end."""
+    """Return each step with its recorded end."""
     return [
         f"{entry.number} {step.what}: {'ended' if step.ended else 'goes on'} {step.seconds}"
         for entry in ledger.entries
@@ -50,7 +50,7 @@ def test_a_step_that_clients_notice_ends_when_the_plan_waits_no_more() -> None:
     assert ledger.open is None
 
 
-def test_what_is_planned_again_was_not_done_and_is_told_once() -> None:
+def test_a_step_that_is_planned_again_is_unfinished_and_recorded_once() -> None:
     """The operator died before it deleted the pod; the next one cannot say how long that took."""
     before = begin(Ledger(), plan(ONE), EDIT, at(0))
     after = begin(before, plan(ONE), (), at(60, leading_since=START + timedelta(seconds=50)))
@@ -59,7 +59,7 @@ def test_what_is_planned_again_was_not_done_and_is_told_once() -> None:
     assert told(after) == ["1 recreate Pod/demo-1: ended None"]
 
 
-def test_the_same_words_about_another_pod_are_another_step() -> None:
+def test_the_same_text_about_another_pod_is_another_step() -> None:
     again = RecreatePod(reason="new template", namespace="default", name="demo-1", uid="its successor")
     ledger = begin(begin(Ledger(), plan(ONE), EDIT, at(0)), plan(again), (), at(30))
     assert told(ledger) == ["1 recreate Pod/demo-1: ended 30.0", "1 recreate Pod/demo-1: goes on None"]
@@ -84,7 +84,7 @@ def restart(member: str, started_at: str = "") -> RestartMember:
 
 
 def test_a_restart_that_patroni_reports_late_belongs_to_its_change() -> None:
-    """The cluster was at rest for a moment, because no member had a pending restart yet."""
+    """The cluster briefly appeared settled, because no member had a pending restart yet."""
     ledger = add_forecast(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()])
     ledger = rest(ledger, (), at(2))
     assert "forecast, but not done yet: restart PostgreSQL in demo-0" in outcome(ledger.entries[-1])
@@ -129,14 +129,14 @@ def test_the_next_forecast_takes_the_median_of_what_was_measured() -> None:
 
 
 def test_a_member_that_is_recreated_is_not_said_to_have_taken_until_the_next_change() -> None:
-    """Nothing is left to do from the moment its pod was deleted; that it is well again shows half a minute later."""
+    """No step is left once its pod is deleted. It becomes healthy half a minute later."""
     stored = begin(Ledger(), plan(ONE), EDIT, at(0))
     assert rested(stored, START + timedelta(seconds=1), at(30)) == stored
     assert told(rest(stored, (), at(30))) == ["1 recreate Pod/demo-1: ended 30.0"]
 
 
-def test_what_a_former_operator_finished_is_over_and_the_same_words_mean_another_step() -> None:
-    """It died when all was done: that quiet steps have ended is written with the next change, which never came."""
+def test_steps_that_a_previous_operator_finished_are_not_reopened() -> None:
+    """The operator died after finishing. The end of quiet steps is written with the next change, which never came."""
     later = at(60, leading_since=START + timedelta(seconds=50))
     stored = begin(Ledger(), plan(ONE), EDIT, at(0.5))
     assert rested(stored, START - timedelta(seconds=1), later).open, "as wanted before it, not after"

@@ -14,7 +14,7 @@ from instance.api_server import ApiServer, localkube
 
 @contextlib.contextmanager
 def current(name: str) -> Iterator[Path]:
-    """The image's root file system, if it is there and of today; skips otherwise."""
+    """Return the image's root file system. Skip the test if it is missing or outdated."""
     if reason := missing(name):
         pytest.skip(reason)
     with mounted(name) as root:
@@ -56,7 +56,7 @@ def image(request: pytest.FixtureRequest) -> Iterator[tuple[str, Path]]:
 
 @pytest.fixture(scope="module")
 def api() -> Iterator[ApiServer]:
-    """Where Patroni keeps its state."""
+    """The API server for Patroni's state."""
     folder = Path(tempfile.mkdtemp(prefix="pgi-image-"))
     folder.chmod(0o755)
     try:

@@ -18,7 +18,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "240"))
-#: What containerd and docker leave to root (their documentation, "Runtime privilege and Linux capabilities").
+# The capabilities that containerd and docker give to root ("Runtime privilege and Linux capabilities").
 USUAL_CAPABILITIES = (
     "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FSETID", "CAP_FOWNER", "CAP_MKNOD", "CAP_NET_RAW", "CAP_SETGID",
     "CAP_SETUID", "CAP_SETFCAP", "CAP_SETPCAP", "CAP_NET_BIND_SERVICE", "CAP_SYS_CHROOT", "CAP_KILL",
@@ -92,7 +92,7 @@ def outdated(root: Path, name: str) -> str:
 
 @dataclass(frozen=True)
 class Security:
-    """As a pod's and a container's securityContext."""
+    """The securityContext of a pod and its container."""
 
     user: int
     group: int
@@ -104,8 +104,10 @@ class Security:
 
 @dataclass
 class Container:
-    """One container of an image; ``folder`` holds its files, ``mounts`` are host folder by path inside,
-    ``temporary`` the paths of volumes of the pod's own."""
+    """One container of an image.
+
+    ``folder`` holds its files. ``mounts`` maps paths inside to host folders. ``temporary`` lists the pod's own volumes.
+    """
 
     root: Path
     folder: Path
@@ -170,7 +172,7 @@ class Container:
         return spec
 
     def exec(self, *command: str, user: str | None = None) -> str:
-        """As ``kubectl exec``: in the container's environment, as its user unless another is named."""
+        """Run a command like ``kubectl exec``: in the container's environment, by default as its user."""
         as_user = ["--user", user] if user else []
         return run(*self._runc, "exec", *as_user, self.name, *command)
 
@@ -197,7 +199,7 @@ class Container:
         raise AssertionError(f"{what}: not within {PATIENCE} s, or it ended\n{self.log.read_text()[-6000:]}")
 
     def signal(self, number: int) -> None:
-        """To the container's first process."""
+        """Send a signal to the container's first process."""
         run(*self._runc, "kill", self.name, str(int(number)))
 
     def ended(self) -> int:

@@ -1,4 +1,4 @@
-"""Pods of the database image: one container each, with what the operator gives it."""
+"""Pods of the database image: one container each, configured as by the operator."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ROOT = Security(user=0, group=0, groups=(0, 4711), capabilities=USUAL_CAPABILITI
 
 
 def environment(api: ApiServer, name: str, major: str) -> dict[str, str]:
-    """As the operator writes it, and where to find an API server of no cluster."""
+    """Return the operator's environment for the pod, plus the address of a standalone API server."""
     address = free_address()
     initdb = [{"auth-host": "scram-sha-256"}, {"auth-local": "trust"}]
     configuration = {
@@ -64,7 +64,7 @@ def majors(root: Path) -> list[str]:
 
 
 def for_group(volume: Path, group: int) -> None:
-    """As fsGroup does."""
+    """Change the group as fsGroup does."""
     os.chown(volume, 0, group)
     volume.chmod(0o2770)
 
@@ -81,7 +81,7 @@ class Member:
 def pod(
     api: ApiServer, root: Path, folder: Path, security: Security, volume: Path, member: Member = Member()
 ) -> Iterator[Container]:
-    """Not started; its pod object is in the API."""
+    """Return a pod that exists in the API but is not started."""
     name = member.name or f"image{secrets.token_hex(4)}-0"
     major = member.major or majors(root)[-1]
     labels = {"application": "spilo", "cluster-name": name.rpartition("-")[0]}
@@ -93,7 +93,7 @@ def pod(
     temporary = ("/run", "/tmp") if security.read_only else ()
     made = Container(root, folder, security, environment(api, name, major), mounts, temporary)
     if security.read_only:
-        # As a node does before it mounts into a root that the container finds read-only.
+        # A node creates mount points before it makes the container's root read-only.
         (root / "kubeconfig").touch()
     try:
         yield made

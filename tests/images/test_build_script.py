@@ -18,7 +18,7 @@ from images.containers import ROOT
     ids=["root", "unprivileged"],
 )
 def test_missing_packages_are_installed_or_named(tmp_path: Path, user: str, message: str) -> None:
-    """As `make kubernetes` does it. This apt-get cannot install anything."""
+    """The script installs them like `make kubernetes`. This apt-get cannot install anything."""
     for program in ("sh", "dirname"):
         (tmp_path / program).symlink_to(str(shutil.which(program)))
     for program, script in (("apt-get", "exit 1"), ("id", f"echo {user}")):

@@ -17,8 +17,8 @@ from instance.api_server import ApiServer
 
 LOGICAL = {"wal2json", "decoderbufs"}
 POST_INIT = ("/scripts/post_init.sh", "zalandos", "postgres")
-#: What no one creates: for PostgreSQL 9.4 only; a name of Debian's for those who have several versions; control files
-#: without a script.
+# Extensions that cannot be created: one for PostgreSQL 9.4 only, Debian's versioned names, and control files without a
+# script.
 NOBODYS = re.compile(r"pglogical_origin|.*-3|decoderbufs")
 
 
@@ -47,7 +47,7 @@ def ask(container: Container, *statements: str) -> list[str]:
 
 
 def test_every_extension_that_is_offered_can_be_created(server: Container) -> None:
-    """Each in a session and a transaction of its own, with what it stands on."""
+    """Each is created in its own session and transaction, with its dependencies."""
     names = ask(server, "SELECT name FROM pg_available_extensions WHERE installed_version IS NULL ORDER BY 1")
     refused = {name: why for name in names if (why := refusal(server, name)) and not NOBODYS.fullmatch(name)}
     only_preloaded = [name for name, why in refused.items() if "shared_preload_libraries" in why]
@@ -82,11 +82,11 @@ def preloading(container: Container, *libraries: str) -> Iterator[None]:
         container.exec(f"{programs}/pg_ctl", "-D", data, "-m", "immediate", "stop")
 
 
-def test_what_has_a_library_only_is_loaded(server: Container, postgres_root: Path) -> None:
+def test_extensions_with_only_a_library_are_loaded(server: Container, postgres_root: Path) -> None:
     major = sql(server, "SHOW server_version_num")[:2]
     lacks = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())[major]["lacks"]
     for name in LOGICAL - set(lacks):
-        # Whether the server writes what decoding needs is looked at after the library is loaded.
+        # The server checks its WAL level only after it has loaded the library.
         answer = server.exec("psql", "-XAtc", f"LOAD '{name}'")
         assert answer == "LOAD", name
 
@@ -94,9 +94,9 @@ def test_what_has_a_library_only_is_loaded(server: Container, postgres_root: Pat
 def test_the_contracts_libraries_are_preloaded_where_they_are(server: Container, postgres_root: Path) -> None:
     major = sql(server, "SHOW server_version_num")[:2]
     lacks = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())[major]["lacks"]
-    wanted = ("bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user")
-    wanted += ("timescaledb", "pg_cron", "pg_stat_kcache")
-    assert sql(server, "SHOW shared_preload_libraries") == ",".join(name for name in wanted if name not in lacks)
+    desired = ("bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user")
+    desired += ("timescaledb", "pg_cron", "pg_stat_kcache")
+    assert sql(server, "SHOW shared_preload_libraries") == ",".join(name for name in desired if name not in lacks)
     created = {"pg_stat_statements", "pg_stat_kcache", "set_user", "pg_cron", "file_fdw"} - set(lacks)
     there = ask(server, "SELECT extname FROM pg_extension")
     assert created <= set(there)
@@ -125,7 +125,7 @@ def test_an_owner_creates_what_the_list_allows(server: Container, owner: str) ->
     assert "dblink" in refused.value.stderr
 
 
-def test_what_comes_after_an_extension(server: Container, owner: str) -> None:
+def test_scripts_that_run_after_an_extension(server: Container, owner: str) -> None:
     as_owner(server, owner, "CREATE EXTENSION pgq", "CREATE EXTENSION postgres_fdw", "CREATE EXTENSION pg_partman")
     query = "SELECT has_foreign_data_wrapper_privilege('admin', 'postgres_fdw', 'USAGE')"
     assert server.exec("psql", "-XAtq", "-d", owner, "-c", query) == "t"
@@ -141,7 +141,7 @@ def test_what_comes_after_an_extension(server: Container, owner: str) -> None:
 def test_a_job_runs(server: Container, postgres_root: Path) -> None:
     """Which pg_cron does by a connection from inside the server."""
     version = sql(server, "SELECT extversion FROM pg_extension WHERE extname = 'pg_cron'")
-    parts = re.match(r"(\d+)\.(\d+)", version)  # it may go on: 1.4-1
+    parts = re.match(r"(\d+)\.(\d+)", version)  # a suffix is allowed: 1.4-1
     if parts is None or tuple(map(int, parts.groups())) < (1, 5):
         pytest.skip("no pg_cron that knows seconds")
     sql(server, "CREATE TABLE worked (at timestamptz)")

@@ -169,7 +169,7 @@ def test_a_changed_certificate_is_taken_without_a_restart(start: Start, pooler_r
 
 
 def write_pair(folder: Path, name: str) -> None:
-    """As a Secret's volume: what was there is exchanged for new files."""
+    """Replace the files with new ones, as a Secret's volume does."""
     folder.mkdir(exist_ok=True)
     made = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
     run(*made, "-subj", f"/CN={name}", "-keyout", folder / "new.key", "-out", folder / "new.crt")

@@ -45,7 +45,7 @@ def test_a_restricted_pod_with_any_user_id(api: ApiServer, postgres_root: Path, 
 def test_any_user_id_where_the_root_can_be_written(
     api: ApiServer, postgres_image: str, postgres_root: Path, tmp_path: Path, volume: Path, group: int
 ) -> None:
-    """As on OpenShift, where the group is 0, or with spiloRunAsUser alone; nothing is mounted at /run."""
+    """This happens on OpenShift, where the group is 0, or with only spiloRunAsUser. Nothing is mounted at /run."""
     for_group(volume, 4711)
     any_user = Security(user=1000700, group=group, groups=(4711,), may_gain=False)
     with mounted(postgres_image) as own, pod(api, own, tmp_path / "pod", any_user, volume) as container:
@@ -54,7 +54,7 @@ def test_any_user_id_where_the_root_can_be_written(
         assert container.exec("whoami") == "postgres"
 
 
-def test_a_pod_that_starts_as_root_gives_the_volume_away_and_steps_down(
+def test_a_pod_that_starts_as_root_hands_over_the_volume_and_drops_root(
     api: ApiServer, postgres_root: Path, tmp_path: Path, volume: Path
 ) -> None:
     (volume / "pgroot/pg_log").mkdir(parents=True)
@@ -77,7 +77,7 @@ def test_a_pod_that_starts_as_root_gives_the_volume_away_and_steps_down(
             owner = (volume / path).stat()
             assert (owner.st_uid, owner.st_gid) == (101, 103), path
         assert outside.stat().st_uid == 0, "links are not followed"
-        # kubectl exec is root, as with the reference's image.
+        # kubectl exec runs as root, as in the Zalando image.
         assert container.exec("whoami") == "root"
         container.wait("patronictl shows the leader", lambda: "Leader" in container.exec("patronictl", "list"))
 
@@ -105,7 +105,7 @@ def test_data_of_another_user_is_not_touched_and_named(
 
 
 def test_a_second_member_follows_the_first(api: ApiServer, postgres_root: Path, tmp_path: Path) -> None:
-    """Two whole pods: base backup, streaming, a switchover by a person in the pod."""
+    """Two complete pods: base backup, streaming, and a manual switchover from inside a pod."""
     with contextlib.ExitStack() as both:
         scope = f"image{secrets.token_hex(4)}"
         members = []

@@ -19,7 +19,7 @@ Recipe = Callable[[str], ModuleType]
 
 @pytest.fixture
 def recipe(monkeypatch: pytest.MonkeyPatch) -> Iterator[Recipe]:
-    """They import each other by their bare names, as they lie in one folder of the build."""
+    """Import a build script. The scripts share a folder during the build and import each other by bare names."""
     folder = ROOT / "images/postgres"
     monkeypatch.syspath_prepend(str(folder))
     yield importlib.import_module
@@ -27,7 +27,9 @@ def recipe(monkeypatch: pytest.MonkeyPatch) -> Iterator[Recipe]:
         sys.modules.pop(file.stem, None)
 
 
-def test_what_the_archive_lacks_is_left_out_and_said(recipe: Recipe, capsys: pytest.CaptureFixture[str]) -> None:
+def test_packages_that_the_archive_lacks_are_skipped_and_reported(
+    recipe: Recipe, capsys: pytest.CaptureFixture[str]
+) -> None:
     packages = recipe("debian_packages")
     known = {
         "postgresql-17",
@@ -66,7 +68,7 @@ def test_sources_are_of_the_list_and_for_majors_that_there_are(recipe: Recipe) -
     assert {source.extension for source in sources.SOURCES} == sources.DIGESTS.keys()
 
 
-def test_only_scripts_for_upgrades_from_long_ago_go(recipe: Recipe, tmp_path: Path) -> None:
+def test_only_scripts_for_very_old_upgrades_are_removed(recipe: Recipe, tmp_path: Path) -> None:
     (tmp_path / "thing.control").write_text("default_version = '5.9.1'\n")
     kept = ("thing--5.9.1.sql", "thing--5.4.0--5.9.1.sql", "thing--4.7.4--5.0.0.sql", "thing--5.8--5.9.1.sql")
     gone = ("thing--5.3.2--5.9.1.sql", "thing--4.6.0--4.7.4.sql", "thing--3.0--5.9.1.sql")

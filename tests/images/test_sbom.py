@@ -30,7 +30,7 @@ def names(text: str) -> set[str]:
     return {component["purl"] for component in json.loads(text)["components"]}
 
 
-def test_what_is_listed(sbom: ModuleType, tmp_path: Path) -> None:
+def test_the_listed_components(sbom: ModuleType, tmp_path: Path) -> None:
     program = tmp_path / "18/bin/pg_config"
     program.parent.mkdir(parents=True)
     program.write_text("#!/bin/sh\necho PostgreSQL 18.1\n")
@@ -76,5 +76,5 @@ def test_the_image_says_what_is_in_it(image: tuple[str, Path]) -> None:
 def test_the_image_says_what_it_is(image: tuple[str, Path]) -> None:
     described = json.loads(run("buildah", "inspect", "--type", "image", image_name(image[0])))
     labels = described["OCIv1"]["config"]["Labels"]
-    wanted = ("title", "description", "licenses", "vendor", "version", "revision", "base.name")
-    assert all(labels.get(f"org.opencontainers.image.{key}") for key in wanted)
+    desired = ("title", "description", "licenses", "vendor", "version", "revision", "base.name")
+    assert all(labels.get(f"org.opencontainers.image.{key}") for key in desired)

@@ -24,9 +24,11 @@ START_SECONDS = 180
 
 @dataclass(frozen=True)
 class ApiServer:
-    """``kubeconfig`` is readable by everyone; its context is called ``context``. ``loopback`` says whether the server
-    takes loopback addresses in Endpoints (Kubernetes refuses them); within ``away`` those who have the kubeconfig do
-    not reach it."""
+    """An API server for pods. ``kubeconfig`` is world-readable and has the context ``context``.
+
+    ``loopback`` is true if the server accepts loopback addresses in Endpoints, which Kubernetes refuses. Inside the
+    ``away`` block, the server is unreachable through the kubeconfig.
+    """
 
     url: str
     token: str
@@ -57,7 +59,7 @@ def _trusting() -> ssl.SSLContext:
 
 @contextmanager
 def localkube(folder: Path) -> Iterator[ApiServer]:
-    """In a thread of its own, so that tests may block."""
+    """Run localkube in its own thread, so that tests may block."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever)
     thread.start()

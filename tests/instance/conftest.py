@@ -15,7 +15,7 @@ from instance.pods import Pods, running
 def api(request: pytest.FixtureRequest) -> Iterator[api_server.ApiServer]:
     """localkube, unless the test asks for another function of ``api_server``."""
     kind = getattr(request, "param", "localkube")
-    # Not pytest's own folder: the pods' user may not enter that one, and the kubeconfig is there.
+    # The pods' user must read the kubeconfig, and cannot enter pytest's own folder.
     folder = Path(tempfile.mkdtemp(prefix="pgi-api-"))
     folder.chmod(0o755)
     try:

@@ -34,9 +34,9 @@ DCS = {"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
 
 
 def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = True) -> Any:
-    """The first true answer; an error with the end of the logs after PATIENCE seconds, or when a pod has ended.
+    """Return the first true result. After PATIENCE seconds, fail with the end of the logs.
 
-    ``lives``: whether the pods concerned have to go on meanwhile.
+    With ``lives``, also fail as soon as a pod exits.
     """
     deadline, pause = time.monotonic() + PATIENCE, pauses()
     while True:
@@ -121,7 +121,7 @@ class Pod:
         return self.process.wait(PATIENCE)
 
     def run(self, *command: str) -> str:
-        """As ``kubectl exec`` does: in the pod's environment, as its user."""
+        """Run a command like ``kubectl exec``: in the pod's environment, as its user."""
         result = subprocess.run(
             [*self.sandbox.become, "/usr/bin/env", *command],
             env=self.environment(),
@@ -138,7 +138,7 @@ class Pod:
         return result.stdout.strip()
 
     def begin(self, *command: str) -> subprocess.Popen[bytes]:
-        """As :meth:`run`, without waiting for its end."""
+        """Start a command like :meth:`run`, without waiting for it."""
         quiet = subprocess.DEVNULL
         return subprocess.Popen(
             [*self.sandbox.become, "/usr/bin/env", *command],
@@ -150,7 +150,7 @@ class Pod:
         )
 
     def sql(self, *statements: str) -> str:
-        """With the pod's own psql, without arguments that say where and as whom."""
+        """Run SQL with the pod's own psql and its default connection settings."""
         return self.run("psql", "-XAtq", *(word for text in statements for word in ("-c", text)))
 
     def patroni(self, path: str = "patroni") -> dict[str, Any]:
@@ -200,7 +200,7 @@ class Pod:
         return "\n".join(lines)
 
     def end(self) -> None:
-        """Whatever is left, by process id."""
+        """Kill all remaining processes by pid."""
         killed: set[int] = set()
         while pids := self.processes():
             for pid in pids:
@@ -236,7 +236,7 @@ class Pods:
     made: list[Pod]
 
     def make(self, name: str, major: int, *, below: str = "", **variables: str) -> Pod:
-        """Not started yet. ``below`` makes the pod's folder deeper; the pod object exists in the API afterwards."""
+        """Create a pod in the API without starting it. ``below`` makes the pod's folder deeper."""
         scope = name.rpartition("-")[0]
         address = free_address()
         pod = Pod(

@@ -1,4 +1,4 @@
-"""Pods that archive: the first base backup comes by itself; replicas, clones and standbys are made from the archive."""
+"""Pods that archive: the first base backup is automatic, and replicas, clones and standbys start from the archive."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def pods(api: api_server.ApiServer) -> Iterator[Pods]:
 
 @pytest.fixture(scope="module")
 def folder(pods: Pods) -> Path:
-    """Where all these pods archive."""
+    """The archive folder of all these pods."""
     place = pods.folder / "archive"
     place.mkdir()
     pods.sandbox.own(place)
@@ -106,7 +106,7 @@ def test_a_backup_is_restored_to_prove_it(pods: Pods, folder: Path, source: Pod)
 
 def test_a_replica_is_made_from_the_archive(pods: Pods, folder: Path, source: Pod) -> None:
     source.sql("SELECT pg_switch_wal()")
-    # One segment of WAL is much for a database that small.
+    # One WAL segment is large relative to this database.
     replica = pods.make(f"{SCOPE}-1", MAJOR, **archiving(folder), WALE_BACKUP_THRESHOLD_PERCENTAGE="900")
     replica.start()
     wait("the replica streams", replica.is_streaming, source, replica)
@@ -114,7 +114,7 @@ def test_a_replica_is_made_from_the_archive(pods: Pods, folder: Path, source: Po
     assert replica.sql("SELECT n FROM item") == "1"
 
 
-def test_a_clone_has_the_data_of_a_moment(pods: Pods, folder: Path, source: Pod) -> None:
+def test_a_clone_has_the_data_of_a_point_in_time(pods: Pods, folder: Path, source: Pod) -> None:
     moment = source.sql("SELECT clock_timestamp()")
     time.sleep(0.01)
     source.sql("INSERT INTO item VALUES (2)", "SELECT pg_switch_wal()")

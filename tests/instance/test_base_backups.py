@@ -1,4 +1,4 @@
-"""When a base backup is due, who makes it, and when a replica is made from one."""
+"""When a base backup is due, which member takes it, and when a replica is built from one."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def test_the_first_backup_is_the_primarys() -> None:
     assert duty_of("a", CLUSTER, "true", first=False) is Duty.NO
 
 
-def test_a_replica_comes_from_the_archive_where_that_is_cheaper() -> None:
+def test_a_replica_is_built_from_the_archive_if_that_is_cheaper() -> None:
     backup = replace(full_backup(20), catalog_size=1 << 30)
     archive = contents([backup], range(10, 30))
     choice = choose(archive, Target(time=time_of(25)))
@@ -135,7 +135,7 @@ def test_a_full_backup_in_place_of_an_increment_says_why(tmp_path: Path) -> None
     assert archive_status.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
 
 
-def test_what_was_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
+def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     """WAL is missing between the two backups."""
     backups = [full_backup(20), full_backup(40)]
     archive_status.record_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))

@@ -24,8 +24,7 @@ WALG = Path(__file__).parents[1] / "archive" / "walg" / "lz4-chain-pg17"
 
 @pytest.fixture
 def options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """For a pod with PostgreSQL 18 only, and an archive that lies below ``…/wal/17`` because its source was upgraded
-    once."""
+    """Return options for a pod with only PostgreSQL 18. The archive is under ``…/wal/17``, as after an upgrade."""
     patroni = tmp_path / "patroni.yml"
     superuser = {"username": "postgres", "password": "secret"}
     postgresql = {
@@ -56,7 +55,7 @@ def options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
         ),
     ],
 )
-def test_what_cannot_be_made_is_refused(options: list[str], tmp_path: Path, time: str, message: str) -> None:
+def test_an_impossible_clone_is_refused(options: list[str], tmp_path: Path, time: str, message: str) -> None:
     with pytest.raises(InstanceError, match=message):
         from_archive([*options, f"--recovery-target-time={time}"])
     assert not (tmp_path / "data").exists()
@@ -101,7 +100,7 @@ def is_finished(pod: Pod) -> bool:
 @pytest.mark.long
 @pytest.mark.cluster
 def test_a_running_server_becomes_a_cluster_of_18(pods: Pods) -> None:
-    """Its password is the clone's from then on, and its rows are there."""
+    """The clone has the source's rows and its own password."""
     source = pods.make("source-0", min(MAJORS))
     source.start()
     wait("the source leads", source.is_primary, source)

@@ -12,7 +12,7 @@ OLD = "UPDATE pg_collation SET collversion = '1' WHERE collname = 'en-x-icu'"
 CURRENT = """
 SELECT collversion = pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'en-x-icu'
 """
-# What the owner of a database can leave for a superuser who looks at its indexes.
+# A trap that a database owner can set for a superuser who inspects the indexes.
 TRAPS = (
     "CREATE ROLE mallory",
     "CREATE SCHEMA evil",

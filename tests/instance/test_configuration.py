@@ -52,7 +52,7 @@ def test_below_a_pod_root_every_path_and_address_is_the_pods_own() -> None:
     assert "bypass_api_service" not in generated["kubernetes"]
 
 
-def test_what_is_not_handled_is_said_and_no_secret_with_it() -> None:
+def test_unhandled_settings_are_logged_without_secrets() -> None:
     notes = configure(
         parse({**B, "WAL_S3_BUCKET": "", "WALG_SSH_PREFIX": "ssh://host/x", "CRONTAB": "x"}), machine()
     ).notes

@@ -20,15 +20,15 @@ def place(tmp_path: Path) -> Place:
 
 
 def fill(folder: Path) -> Path:
-    """Data that know which folder they were made in."""
+    """Write data that names the folder in which it was created."""
     folder.mkdir()
     (folder / "PG_VERSION").write_text("18\n")
     (folder / "name").write_text(folder.name)
     return folder
 
 
-def test_an_exchange_that_died_half_way_keeps_the_former_data(place: Place) -> None:
-    """The pod starts as root then, and makes the data folder that is missing."""
+def test_an_interrupted_swap_keeps_the_previous_data(place: Place) -> None:
+    """The pod then starts as root and creates the missing data folder."""
     aside, origin = fill(place.kept("7")), fill(place.new)
     place.data.mkdir()
     journal.exchange(place, Journal(Phase.EXCHANGE, "18", "18").exchange(origin, aside))
@@ -37,11 +37,11 @@ def test_an_exchange_that_died_half_way_keeps_the_former_data(place: Place) -> N
 
 
 def test_a_replica_that_died_after_its_exchange_keeps_no_links(place: Place) -> None:
-    """They would hold the room of each table that is dropped later."""
-    origin, former = fill(place.new), fill(place.data)
+    """They would keep the disk space of each table that is dropped later."""
+    origin, previous = fill(place.new), fill(place.data)
     entry = Journal(Phase.EXCHANGE, "17", "18").exchange(origin, place.old)
     journal.exchange(place, entry)
-    assert (place.old / "name").read_text() == former.name
+    assert (place.old / "name").read_text() == previous.name
     complete_exchange(place, entry)
     assert not place.old.exists()
     assert (place.data / "name").read_text() == origin.name

@@ -61,7 +61,7 @@ def test_when_it_will_be_full_is_foreseen_and_rounded() -> None:
     assert shrinking.full_at(NOON + timedelta(minutes=9)) is None
 
 
-def test_what_others_hear_of_it() -> None:
+def test_the_reported_disk_usage() -> None:
     volume = Volume(10 * GIGABYTES, GIGABYTES // 10)
     assert tag(volume, NOON, read_only=True) == {
         "size": 10000,
@@ -97,7 +97,7 @@ def write(pod: Pod, *begin: str) -> str:
 
 
 def fill(pod: Pod, leaving: int) -> Path:
-    """Put a file beside the data, so that this much is left."""
+    """Fill the volume until only this much space is free."""
     file = pod.root / "home/postgres/pgdata/filled-by-a-test"
     folder = os.statvfs(file.parent)
     with file.open("ab") as filled:

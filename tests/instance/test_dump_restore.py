@@ -20,7 +20,7 @@ from scripted_store import RESET, SLOW_DOWN, Fault, ScriptedStore, method, scrip
 pytestmark = pytest.mark.cluster
 
 ROWS = 100_000
-MOMENT = 1_766_000_000
+TARGET_TIME = 1_766_000_000
 Connection = psycopg.Connection[Any]
 
 
@@ -52,8 +52,12 @@ def test_an_outage_never_ends_in_a_false_success(
     monkeypatch.setenv("PGUSER", "postgres")
     host, place = str(database.folder), {**variables, "WALG_S3_PREFIX": f"{variables['WALG_S3_PREFIX']}/{form}"}
     store = open_store(place)
-    files = dump_files.whole(host, store, MOMENT) if form == "sql" else dump_files.by_database(host, store, MOMENT, 1)
-    dump_files.describe(store, MOMENT, host, files)
+    files = (
+        dump_files.whole(host, store, TARGET_TIME)
+        if form == "sql"
+        else dump_files.by_database(host, store, TARGET_TIME, 1)
+    )
+    dump_files.describe(store, TARGET_TIME, host, files)
     connection.execute("DROP TABLE event")
 
     largest = max(files, key=lambda file: file.size).name

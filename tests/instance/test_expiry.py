@@ -20,7 +20,7 @@ from pgherd_instance.server.connection import PATRONI_YML
 pytestmark = pytest.mark.cluster
 
 
-def test_a_wanted_backup_is_made_once_though_nothing_may_be_deleted(tmp_path: Path) -> None:
+def test_a_pending_backup_is_taken_once_even_if_nothing_may_be_deleted(tmp_path: Path) -> None:
     with google_storage() as storage, place(MAJOR) as database:
         variables = {**storage.variables("cluster"), "BACKUP_NUM_TO_RETAIN": "2"}
         initialise(database)
@@ -36,20 +36,20 @@ def test_a_wanted_backup_is_made_once_though_nothing_may_be_deleted(tmp_path: Pa
         patroni = {"name": "a", "restapi": {"connect_address": "127.0.0.1:9"}, "postgresql": section}
         (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni))
         environment = {**os.environ, PATRONI_YML: str(tmp_path / "patroni.yml")}
-        wanted = database.folder / "archiver" / "backup-wanted"
-        wanted.parent.mkdir()
+        desired = database.folder / "archiver" / "backup-wanted"
+        desired.parent.mkdir()
         program = [sys.executable, "-m", "pgherd_instance", "base-backup"]
         command = [*program, "--environment", database.folder / "environment", "--next", tmp_path / "next"]
         with pod.archiver(), database.running(**pod.settings):
             for _ in range(2):
-                wanted.touch()
+                desired.touch()
                 subprocess.run(command, env=environment, check=True)
             sentinels = [name for name in storage.objects if name.endswith("_sentinel.json")]
             for name, year in zip(sentinels, (2020, 2021), strict=True):
                 document = json.loads(storage.objects[name])
                 storage.objects[name] = json.dumps({**document, "FinishTime": f"{year}-01-02T03:04:05Z"}).encode()
             storage.faults = Faults(keeps=True)
-            wanted.touch()
+            desired.touch()
             subprocess.run(command, env=environment, check=True)
-            assert not wanted.exists()
+            assert not desired.exists()
         assert len(read_contents(open_archive(variables)).backups) == 3

@@ -10,7 +10,7 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.main.layout import write_archives, write_scripts
 
 
-def test_what_runs_after_an_extension_is_where_pgextwlist_looks(tmp_path: Path) -> None:
+def test_after_create_scripts_are_where_pgextwlist_expects_them(tmp_path: Path) -> None:
     write_scripts(tmp_path)
     scripts = {path.parent.name for path in tmp_path.glob("*/after-create.sql")}
     assert scripts == {"pgq", "postgres_fdw", "pg_partman"}

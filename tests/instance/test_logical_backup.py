@@ -75,8 +75,8 @@ JOB = {
         ),
     ],
 )
-def test_dumps_go_where_the_reference_puts_them(given: dict[str, str], place: str) -> None:
-    """For Azure the name of the bucket is the first folder in the container."""
+def test_dumps_use_the_zalando_paths(given: dict[str, str], place: str) -> None:
+    """On Azure, the bucket name is the first folder in the container."""
     assert str(locate(variables({**JOB, **given}))) == place
 
 

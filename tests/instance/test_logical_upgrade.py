@@ -125,8 +125,8 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
         wait("rows are written", lambda: writer.committed, first)
         follow_and_take_over(pods, made)
         wait("the new version serves", lambda: serves(first, TARGET), *made)
-        former = len(writer.committed)
-        wait("writes go on", lambda: len(writer.committed) > former, first)
+        previous = len(writer.committed)
+        wait("writes go on", lambda: len(writer.committed) > previous, first)
     rows = {int(number) for number in first.sql("SELECT id FROM written").split()}
     assert rows >= set(writer.committed)
     assert first.sql("SELECT nextval('counter')") == "7"
@@ -141,8 +141,8 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
         wait("rows are written", lambda: writer.committed, first)
         assert upgrade(first, 2, "--back") == ""
         wait("the former version serves", lambda: serves(first, SOURCE), *made)
-        former = len(writer.committed)
-        wait("writes go on", lambda: len(writer.committed) > former, first)
+        previous = len(writer.committed)
+        wait("writes go on", lambda: len(writer.committed) > previous, first)
     assert rows | set(writer.committed) <= {int(number) for number in first.sql("SELECT id FROM written").split()}
     assert first.sql("SELECT nextval('counter')") == "8"
     is_sound(first, SOURCE)
@@ -199,7 +199,7 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
         ),
     ],
 )
-def test_what_does_not_follow_is_not_lost(pods: Pods, made: str, complaint: str) -> None:
+def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, complaint: str) -> None:
     parameters = {"wal_level": "logical", "max_prepared_transactions": 1}
     dcs = {**DCS, "postgresql": {"parameters": parameters}}
     configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
@@ -218,7 +218,7 @@ def test_what_does_not_follow_is_not_lost(pods: Pods, made: str, complaint: str)
 
 @everything
 def test_it_gives_way_when_the_volume_fills(pods: Pods) -> None:
-    """It waits for its maintenance window, and half of the volume is its copy."""
+    """The upgrade waits for its maintenance window, and its copy takes half of the volume."""
     if os.geteuid():
         pytest.skip("a volume of its own size has to be mounted: run as root")
     pod = pods.make("gives-0", SOURCE, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))

@@ -126,7 +126,7 @@ def test_files_of_a_pod(tmp_path: Path) -> None:
     assert sorted(log.name for log in environment.paths.log.iterdir()) == [f"postgresql-{day}.csv" for day in range(8)]
     layout.write_scripts(environment.paths.scripts)
     assert os.access(environment.paths.scripts / "post_init.sh", os.X_OK)
-    # As at the next start of the container.
+    # This simulates the next start of the container.
     layout.create_directories(environment)
     layout.write_patroni_yml(environment, {"scope": "other"})
     assert (home / "postgres.yml").read_text() == "scope: other\n"

@@ -40,7 +40,7 @@ def options(variables: dict[str, str], locales: set[str], major: int) -> tuple[l
     return initdb(parse({**A, **variables}), machine(locales=frozenset(locales)), major)
 
 
-def test_the_reference_rule_is_one_switch_away() -> None:
+def test_the_zalando_rule_can_be_enabled_by_one_switch() -> None:
     chosen, _ = options({"PGHERD_INITDB_MERGE": "false"}, {"en_US.UTF-8"}, 18)
     assert chosen == [{"auth-host": "scram-sha-256"}, {"auth-local": "trust"}]
 
@@ -54,7 +54,7 @@ def test_the_reference_rule_is_one_switch_away() -> None:
         (set(), 16, [{"locale": "C"}]),
     ],
 )
-def test_utf8_whatever_the_locales(locales: set[str], major: int, expected: list[Any]) -> None:
+def test_utf8_with_any_locales(locales: set[str], major: int, expected: list[Any]) -> None:
     chosen, notes = options({"SPILO_CONFIGURATION": ""}, locales, major)
     assert chosen == [{"encoding": "UTF8"}, *expected, "data-checksums"]
     assert bool(notes) == ("en_US.UTF-8" not in locales)

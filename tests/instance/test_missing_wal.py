@@ -15,7 +15,7 @@ THIRD_OF_LEADER, LATEST = "000000020000000000000003", "000000020000000000000005"
 
 
 class Leader:
-    """A cursor that answers both questions in turn."""
+    """A cursor that answers the two queries in order."""
 
     def __init__(self, oldest: str, archived: str | None) -> None:
         self._answers = iter([(oldest[8:],), (archived,)])
@@ -59,7 +59,9 @@ def segment(wal: Path, name: str, *, holds: int, full: bool = False) -> None:
         "an archive that gives nothing",
     ],
 )
-def test_what_is_missing(tmp_path: Path, oldest: str, full: bool, archive: set[str] | None, missing: str) -> None:
+def test_detection_of_missing_wal(
+    tmp_path: Path, oldest: str, full: bool, archive: set[str] | None, missing: str
+) -> None:
     segment(tmp_path, THIRD, holds=3, full=full)
     segment(tmp_path, FIFTH, holds=1)  # a recycled segment
     is_archived = archive.__contains__ if archive is not None else None

@@ -13,7 +13,7 @@ INSTALLED = "SELECT extname FROM pg_extension WHERE extname IN ('pg_stat_stateme
 
 
 def test_only_unused_extensions_of_the_pod_are_dropped(tmp_path: Path) -> None:
-    """An empty folder stands for a version without any extension."""
+    """An empty folder represents a version without extensions."""
     (tmp_path / "plpgsql.control").touch()
     with running_server(18, {"shared_preload_libraries": "pg_stat_statements"}) as server:
         rows(server, "CREATE DATABASE used")

@@ -27,7 +27,7 @@ def conninfo(server: Server, user: str, password: str) -> str:
 @pytest.mark.parametrize("method", ["scram-sha-256", "md5"])
 def test_passwords_are_kept(server: Server, method: str) -> None:
     admin = conninfo(server, "postgres", server.address().password.reveal())
-    standby, former = Role("standby", "näw 'pass' word"), "former"
+    standby, previous = Role("standby", "näw 'pass' word"), "former"
     with psycopg.connect(admin, autocommit=True) as session:
 
         def stored() -> str:
@@ -38,7 +38,7 @@ def test_passwords_are_kept(server: Server, method: str) -> None:
         session.execute("DROP ROLE IF EXISTS standby")
         for statement in (
             "SELECT 'it is missing'",
-            f"ALTER ROLE standby PASSWORD '{former}'",
+            f"ALTER ROLE standby PASSWORD '{previous}'",
             "ALTER ROLE standby PASSWORD NULL",
         ):
             session.execute(statement)
@@ -49,11 +49,11 @@ def test_passwords_are_kept(server: Server, method: str) -> None:
             passwords.keep(admin, [standby])
             assert stored() == before, "what fits is left alone"
         with pytest.raises(psycopg.OperationalError):
-            psycopg.connect(conninfo(server, "standby", former)).close()
+            psycopg.connect(conninfo(server, "standby", previous)).close()
 
 
 @pytest.mark.parametrize("method", ["scram-sha-256", "md5"])
-def test_what_the_server_made_fits(server: Server, method: str) -> None:
+def test_verifiers_from_the_server_match(server: Server, method: str) -> None:
     admin = conninfo(server, "postgres", server.address().password.reveal())
     with psycopg.connect(admin, autocommit=True) as session:
         session.execute(f"SET password_encryption = '{method}'")
@@ -67,5 +67,5 @@ def test_what_the_server_made_fits(server: Server, method: str) -> None:
 @pytest.mark.parametrize(
     "stored", ["", "plain", "SCRAM-SHA-256$x:y$z:w", "SCRAM-SHA-256$4096:c2FsdA==$AA==:AA==", "md5"]
 )
-def test_what_cannot_be_read_does_not_fit(stored: str) -> None:
+def test_an_unreadable_verifier_does_not_match(stored: str) -> None:
     assert not passwords.fits(stored, Role("a", "b"))

@@ -23,7 +23,7 @@ def test_the_copy_beside_the_data_forgets_it(tmp_path: Path, value: bool) -> Non
 
 
 @pytest.mark.parametrize("content", [None, "", "[]", "{", "{}"])
-def test_what_is_not_there_or_cannot_be_read_is_left(tmp_path: Path, content: str | None) -> None:
+def test_a_missing_or_unreadable_configuration_is_left_alone(tmp_path: Path, content: str | None) -> None:
     file = tmp_path / pause.COPY
     if content is not None:
         file.write_text(content)

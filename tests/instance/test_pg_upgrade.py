@@ -18,7 +18,7 @@ Failure, exiting
 """
 
 
-def test_only_the_refusal_is_told_with_what_its_file_says(tmp_path: Path) -> None:
+def test_only_the_refusal_is_reported_with_the_content_of_its_file(tmp_path: Path) -> None:
     file = tmp_path / "tables_using_reg.txt"
     file.write_text("In database: postgres\n  public.odd.f\n")
     told = error_message(CompletedProcess([], 1, REFUSAL.format(file=file), ""))

@@ -55,7 +55,7 @@ def role_label(pods: Pods, pod: Pod) -> str:
 
 
 def schema(pod: Pod) -> list[str]:
-    """All roles, databases and their objects; the dump's own random marks left out."""
+    """Dump all roles, databases and their objects, without the dump's random markers."""
     dump = pod.run("pg_dumpall", "--schema-only", "--no-role-passwords")
     return [line for line in dump.splitlines() if not line.startswith(("--", "\\restrict", "\\unrestrict"))]
 
@@ -73,7 +73,7 @@ def test_the_life_of_a_cluster(pods: Pods, major: int, mode: str) -> None:
     variables = {"KUBERNETES_USE_CONFIGMAPS": "true"} if mode == "configmaps" else {}
     primary, replica = two_members(pods, scope, major, **variables)
 
-    # What bootstrap and post-init promise.
+    # The results of bootstrap and post-init.
     assert primary.sql(*filter(None, OBJECTS.strip().splitlines())) == EXPECTED
     config = wait("the configuration", lambda: primary.patroni("config"), primary)
     assert config["postgresql"]["parameters"]["max_connections"] == 100
@@ -89,7 +89,7 @@ def test_the_life_of_a_cluster(pods: Pods, major: int, mode: str) -> None:
 
     check_kubernetes(pods, primary, replica, mode)
 
-    # A replica that stops cleanly leaves nothing behind and comes back with what was written meanwhile.
+    # A replica that stops cleanly leaves no processes, and catches up after its restart.
     replica.signal(signal.SIGTERM)
     assert replica.ended() == 0
     assert replica.processes() == set()
@@ -129,7 +129,7 @@ def check_kubernetes(pods: Pods, primary: Pod, replica: Pod, mode: str) -> None:
 
 
 def check_steering(pod: Pod) -> None:
-    """Only who is in the pod, or has the password that the operator derives from the superuser's."""
+    """Check that only callers in the pod, or with the password derived from the superuser's, can control Patroni."""
     password = api_password(Secret(pod.variables["PGPASSWORD_SUPERUSER"])).reveal()
     for method, path in (
         ("POST", "/restart"),
@@ -303,8 +303,10 @@ def test_a_fault_is_one_line_without_a_traceback(pods: Pods) -> None:
 
 @pytest.mark.parametrize("moment", ["data_copy/global/pg_control", pytest.param("data/base/5", marks=pytest.mark.long)])
 def test_a_pod_dies_while_it_makes_the_cluster(pods: Pods, moment: str) -> None:
-    """``initdb`` works still, or has just ended. Everybody waits for that member until it is back, unless ``initdb``
-    died before Patroni did: then another one makes the cluster."""
+    """``initdb`` is running or has just finished. The other members wait until that member returns.
+
+    If ``initdb`` died before Patroni did, another member initializes the cluster.
+    """
     pod, other = (pods.make(f"dies{len(moment)}-{number}", 18) for number in (0, 1))
     pod.start()
     wait("initdb has begun", lambda: (pod.data.parent / moment).exists() or (pod.data / "base/5").exists(), pod)
@@ -327,15 +329,15 @@ def test_a_pod_dies_while_it_makes_the_cluster(pods: Pods, moment: str) -> None:
 
 
 def test_a_pod_waits_for_the_end_of_another_one_on_its_volume(pods: Pods) -> None:
-    """As after ``kubectl delete pod --force``."""
+    """This happens after ``kubectl delete pod --force``."""
     pod = pods.make("force-0", 18)
     pod.start()
     wait("it leads", pod.is_primary, pod)
-    former, postmaster = pod.process, (pod.data / "postmaster.pid").read_text()
-    assert former is not None
+    previous, postmaster = pod.process, (pod.data / "postmaster.pid").read_text()
+    assert previous is not None
     pod.start()
     wait("the new one waits", lambda: "waiting for another pod" in pod.log(), pod)
     assert (pod.data / "postmaster.pid").read_text() == postmaster
-    former.terminate()
-    assert former.wait(PATIENCE) == 0
+    previous.terminate()
+    assert previous.wait(PATIENCE) == 0
     wait("the new one leads", pod.is_primary, pod)

@@ -159,7 +159,7 @@ def test_it_opens_by_itself(pooler: int) -> None:
 
 
 def test_a_pause_that_is_late_does_not_stay(pooler: int) -> None:
-    """Its time is over before PgBouncer has heard of it."""
+    """Its deadline passes before PgBouncer receives it."""
     for _ in range(5):
         ask("/pause?seconds=0")
     thread, answers = waiting(pooler)
@@ -168,7 +168,7 @@ def test_a_pause_that_is_late_does_not_stay(pooler: int) -> None:
 
 
 def children(pid: int, word: str) -> set[int]:
-    """Processes below this one whose command line has the word."""
+    """Return the descendants whose command line contains the text."""
     pids = {
         int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()
     }
@@ -177,7 +177,7 @@ def children(pid: int, word: str) -> set[int]:
     return set()
 
 
-def test_a_pooler_that_does_not_answer_is_told_again_to_go_on(pod: tuple[int, int]) -> None:
+def test_a_pooler_that_does_not_answer_is_resumed_again(pod: tuple[int, int]) -> None:
     port, main = pod
     assert ask("/pause?seconds=60") == "paused"
     bouncers, asked_by = children(main, "usr/sbin/pgbouncer"), set[int]()
@@ -199,7 +199,7 @@ def test_a_pooler_that_does_not_answer_is_told_again_to_go_on(pod: tuple[int, in
     assert _answers(port)
 
 
-def test_a_transaction_that_goes_on_is_told_and_not_cut(pooler: int) -> None:
+def test_a_running_transaction_is_reported_and_not_cut(pooler: int) -> None:
     with connect(pooler) as busy:
         with busy.transaction():
             busy.execute("SELECT 1")

@@ -1,4 +1,4 @@
-"""The objects of post-init on real servers: made once, unchanged by a second run, tolerant of what is missing."""
+"""Post-init on real servers: it creates its objects once, is idempotent, and tolerates missing parts."""
 
 from __future__ import annotations
 

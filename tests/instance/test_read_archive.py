@@ -11,7 +11,7 @@ from pgherd_instance.archive import read_archive
 
 
 def test_the_archive_with_the_newest_data_counts_and_not_the_one_with_the_newest_backup() -> None:
-    """That of 18 was left when the upgrade was taken back."""
+    """The archive of version 18 remains from a rolled-back upgrade."""
     taken_back = {
         "backups": [{"finished": "2026-12-23T08:30:00+00:00"}],
         "windows": [{"end": "2026-12-23T08:31:00+00:00"}],

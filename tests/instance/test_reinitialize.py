@@ -68,7 +68,7 @@ def waits_for_copy(pod: Pod) -> str:
 
 @contextlib.contextmanager
 def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
-    """A file system of its own below a pod that has not been started; False where only root could make one."""
+    """Mount a small file system for a pod that has not started. False if that would need root."""
     owner = folder.stat()
     options = f"size={mebibytes}m,uid={owner.st_uid},gid={owner.st_gid},mode=755"
     mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", str(folder)], capture_output=True)

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.cluster
 
 
 def restart_with(parameters: dict[str, int], *members: Pod) -> None:
-    """One member after the other takes the values over."""
+    """Restart the members one by one with these values."""
     members[0].configure({"postgresql": {"parameters": parameters}})
     for pod in members:
         wait("a restart is pending", lambda pod=pod: pod.patroni().get("pending_restart"), pod)

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.cluster]
 
 MAJOR = 18
 RETURNS = {"after:link", "before:linked"}
-"""Until the new data are whole, the way leads back."""
+"""The phases that roll back, because the new data is not complete yet."""
 DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]
@@ -39,7 +39,7 @@ def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[s
 
 
 def spoiled(pod: Pod) -> str:
-    """Write something, destroy it later; the moment in between, of which the archive has the WAL."""
+    """Write rows and later destroy them. Return an archived point in time between the two."""
     pod.sql("CREATE TABLE kept AS SELECT generate_series(1, 20000) AS id")
     moment = pod.sql("SELECT to_json(clock_timestamp())").strip('"')
     pod.sql("DELETE FROM kept", "CREATE TABLE later AS SELECT 1 AS n")
@@ -58,7 +58,7 @@ def spoiled(pod: Pod) -> str:
     return moment
 
 
-def turn_back(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
+def restore_to(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
     program = f"{pod.root}/scripts/inplace_upgrade.py"
     pod.run(f"PGVERSION={MAJOR}", "python3", program, str(members), "--past", moment, *options)
 
@@ -68,13 +68,13 @@ def rows(pod: Pod) -> str:
 
 
 def test_there_and_back(pods: Pods) -> None:
-    """The replica copies the data of the moment, the former ones return, and the archive leads to every moment."""
+    """The replica copies the restored data, a rollback returns the previous data, and all times stay restorable."""
     both, place = archived(pods, "past", 2)
     first, second = both
     moment = spoiled(first)
     before = report(pods, first)
     assert before == {}
-    turn_back(first, moment, 2)
+    restore_to(first, moment, 2)
     wait("the past serves", lambda: first.is_primary() and rows(first) == "20000", first, second)
     assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
     wait("all is done", lambda: report(pods, first)["phase"] == "done", first, second)
@@ -84,7 +84,7 @@ def test_there_and_back(pods: Pods) -> None:
     wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
     kept = report(pods, first, "former-data")
     assert kept["version"] == str(MAJOR)
-    for expected in ("0", "20001"):  # back, and forth once more: nothing is thrown away
+    for expected in ("0", "20001"):  # back and forth again: no data is discarded
         identifier = report(pods, first, "former-data")["identifier"]
         body = {"metadata": {"annotations": {"initialize": identifier}}}
         pods.api.call("PATCH", "configmaps/past-config", body)
@@ -100,11 +100,11 @@ def test_there_and_back(pods: Pods) -> None:
 
 
 def test_without_a_server_that_starts(pods: Pods) -> None:
-    """Neither member starts. The moment serves, both keep their data, and return to them once these are repaired."""
+    """Neither member starts. The restored data serves. Both keep their data and return to it once it is repaired."""
     both, place = archived(pods, "broken", 2)
     first, second = both
     moment = spoiled(first)
-    former = first.sql("SELECT system_identifier FROM pg_control_system()")
+    previous = first.sql("SELECT system_identifier FROM pg_control_system()")
     first.configure({"synchronous_mode": True})
     wait("a replica is synchronous", lambda: synchronous(pods, "broken") == second.name, *both)
     for pod in both:
@@ -119,23 +119,23 @@ def test_without_a_server_that_starts(pods: Pods) -> None:
         wait(f"{pod.name} does not start", lambda pod=pod: pod.patroni().get("state") == "start failed", pod)
 
     for pod in both:
-        turn_back(pod, moment, 2, "--no-server", "--check")
+        restore_to(pod, moment, 2, "--no-server", "--check")
     ends = [report(pods, pod)["wal"] for pod in both]
     assert ends[0] >= ends[1] > f"{1:08X}{0:016X}"
-    turn_back(first, moment, 2, "--no-server")
+    restore_to(first, moment, 2, "--no-server")
     assert report(pods, first)["phase"] == "ready", report(pods, first)
     prepared = report(pods, first, "former-data")["identifier"]
-    assert prepared != former
+    assert prepared != previous
     name_data(pods, "broken", prepared)
     wait("the past serves", lambda: first.is_primary() and rows(first) == "20000", *both)
     assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", *both)
     wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
 
-    spare = second.data.with_name(f"data_spare_{former}")
-    assert report(pods, second, "former-data") == {"version": str(MAJOR), "identifier": former, "spare": "true"}
-    repair(first.data.with_name(f"data_{former}"))
-    name_data(pods, "broken", former)
+    spare = second.data.with_name(f"data_spare_{previous}")
+    assert report(pods, second, "former-data") == {"version": str(MAJOR), "identifier": previous, "spare": "true"}
+    repair(first.data.with_name(f"data_{previous}"))
+    name_data(pods, "broken", previous)
     wait("the former data serve", lambda: first.is_primary() and rows(first) == "0", *both)
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "0", *both)
     assert (spare / "global/pg_control").exists()
@@ -148,26 +148,26 @@ def test_without_a_server_that_starts(pods: Pods) -> None:
 @everything
 @pytest.mark.parametrize("death", ["before:exchange", "after:exchange", "before:done", "after:done"])
 def test_death_without_a_server(pods: Pods, death: str) -> None:
-    """The pod dies while it takes the restored data. Its next start completes that, and the former data are kept."""
+    """The pod dies while it swaps in the restored data. Its next start finishes, and keeps the previous data."""
     scope = f"dead-{death.replace(':', '-')}"
     (pod,), _ = archived(pods, scope, 1)
     moment = spoiled(pod)
-    former = pod.sql("SELECT system_identifier FROM pg_control_system()")
+    previous = pod.sql("SELECT system_identifier FROM pg_control_system()")
     pod.end()
     damage(pod.data)
     variables = pod.variables
     pod.variables = {**variables, **dying(pod.sandbox, death)}
     pod.start()
     wait("it does not start", lambda: pod.patroni().get("state") == "start failed", pod)
-    turn_back(pod, moment, 1, "--no-server")
-    turn_back(pod, moment, 1, "--no-server")  # as the operator asks again
+    restore_to(pod, moment, 1, "--no-server")
+    restore_to(pod, moment, 1, "--no-server")  # as the operator asks again
     name_data(pods, scope, report(pods, pod, "former-data")["identifier"])
     wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
     pod.end()
     pod.variables = variables
     pod.start()
     wait("the past serves", lambda: pod.is_primary() and rows(pod) == "20000", pod)
-    assert report(pods, pod, "former-data")["identifier"] == former
+    assert report(pods, pod, "former-data")["identifier"] == previous
 
 
 def synchronous(pods: Pods, scope: str) -> str:
@@ -177,7 +177,7 @@ def synchronous(pods: Pods, scope: str) -> str:
 
 
 def damage(data: Path) -> None:
-    """No server starts with this."""
+    """Damage the data so that no server starts."""
     with (data / "postgresql.auto.conf").open("a") as file:
         file.write("shared_preload_libraries = 'no_such_library'\n")
 
@@ -187,7 +187,7 @@ def repair(data: Path) -> None:
 
 
 def name_data(pods: Pods, scope: str, identifier: str) -> None:
-    """As the operator does it."""
+    """Record the data's identifier as the operator does."""
     body = {"metadata": {"annotations": {"initialize": identifier}}}
     pods.api.call("PATCH", f"configmaps/{scope}-config", body)
 
@@ -195,14 +195,14 @@ def name_data(pods: Pods, scope: str, identifier: str) -> None:
 @everything
 @pytest.mark.parametrize("death", DEATHS)
 def test_death(pods: Pods, death: str) -> None:
-    """The pod dies as a phase begins or has begun, and starts again: one of both serves, whole."""
+    """The pod dies at the start of a phase and restarts. Either the old or the new data serves, complete."""
     (pod,), _ = archived(pods, f"past-{death.replace(':', '-')}", 1)
     moment = spoiled(pod)
-    former = restarted(pod, death)
-    turn_back(pod, moment)
+    previous = restarted(pod, death)
+    restore_to(pod, moment)
     wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
     pod.end()
-    pod.variables = former
+    pod.variables = previous
     pod.start()
     wait("it serves", pod.is_primary, pod)
     assert rows(pod) == ("0" if death in RETURNS else "20000")

@@ -26,7 +26,7 @@ sys.stdout.buffer.write(pickle.dumps(postmaster.pg_ctl_start))
 
 
 def test_the_interpreter_that_starts_postgresql_does_not_import_patroni() -> None:
-    """As multiprocessing does it: Patroni sends the function by its name, the new one runs the main module again."""
+    """Like multiprocessing, Patroni sends the function by name, and the new process runs the main module again."""
     function = subprocess.run([sys.executable, "-c", PATRONI], capture_output=True, check=True).stdout
     helper = subprocess.run([sys.executable, "-c", HELPER.format(function=function)], capture_output=True, text=True)
     assert helper.returncode == 0, helper.stderr

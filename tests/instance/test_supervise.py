@@ -29,7 +29,7 @@ ORPHAN = (
 
 @contextlib.contextmanager
 def supervised(folder: Path, script: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Started as by nohup: what is ignored outside counts inside all the same."""
+    """Start the supervisor as nohup would. Signals that are ignored outside must still work inside."""
     process = subprocess.Popen(
         ["/bin/sh", "-c", "trap '' HUP INT; exec \"$@\"", "sh", sys.executable, "-c", SUPERVISOR, str(folder), script],
         cwd=folder,
@@ -96,7 +96,7 @@ def test_a_changed_certificate_asks_for_a_reload(tmp_path: Path) -> None:
         assert wait_for(tmp_path / "told") == "hup"
 
 
-def test_patroni_is_told_when_the_main_process_is_killed(tmp_path: Path) -> None:
+def test_patroni_is_signalled_when_the_main_process_is_killed(tmp_path: Path) -> None:
     script = "trap 'echo term > told; exit 0' TERM; echo up > up; while :; do sleep 0.02; done"
     with supervised(tmp_path, script) as process:
         wait_for(tmp_path / "up")
@@ -105,7 +105,7 @@ def test_patroni_is_told_when_the_main_process_is_killed(tmp_path: Path) -> None
         assert wait_for(tmp_path / "told") == "term"
 
 
-# A Patroni that renews once and then stands still; its PostgreSQL is the orphan.
+# A Patroni that renews once and then hangs. Its PostgreSQL is the orphan.
 STANDSTILL = f"""{ORPHAN} exec {sys.executable} -c '
 import os, time
 from pgherd_instance.main.watchdog import VARIABLE, Deadline, now
@@ -115,9 +115,7 @@ time.sleep(1000)
 '"""
 
 
-def test_a_patroni_that_stands_still_ends_with_all_that_it_has_started(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_hung_patroni_is_killed_with_all_its_children(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SECONDS", "1")
     with supervised(tmp_path, STANDSTILL) as process:
         assert process.wait(PATIENCE) == 128 + signal.SIGKILL

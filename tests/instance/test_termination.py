@@ -15,7 +15,7 @@ TRIES = 500
 
 
 def test_no_lock_stays_taken() -> None:
-    """In a process of its own, whose main thread gets the signals."""
+    """This runs in a separate process, whose main thread receives the signals."""
     done = subprocess.run([sys.executable, __file__], capture_output=True, text=True, check=False)
     assert (done.stdout, done.stderr) == ("0 locks stay taken\n", "")
 
@@ -29,7 +29,7 @@ def main() -> None:
 
     class Daemon(AbstractPatroniDaemon):
         def _run_cycle(self) -> None:
-            """As the log does it with each line."""
+            """Logging does this for each line."""
             lines.put_nowait("")
             lines.get_nowait()
 

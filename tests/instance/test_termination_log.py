@@ -1,4 +1,4 @@
-"""The reason of a failed start is found in what PostgreSQL wrote, wherever it wrote it."""
+"""The reason for a failed start is found in any of PostgreSQL's logs."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_passwords_are_left_out() -> None:
     assert termination_log.of_lines([line]) == "invalid primary_conninfo: host=a password=*** user=b"
 
 
-def test_what_a_session_was_refused_with_is_no_reason() -> None:
+def test_a_refused_session_is_not_the_reason() -> None:
     row = [""] * 26
     row[11], row[13], row[23] = "FATAL", "the database system is starting up", "client backend"
     assert not termination_log.of_rows([row])
@@ -41,14 +41,14 @@ def test_what_a_session_was_refused_with_is_no_reason() -> None:
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """One that PostgreSQL can reach, who is not root."""
+    """A folder that PostgreSQL's user can access."""
     with tempfile.TemporaryDirectory() as name:
         os.chmod(name, 0o777)
         yield Path(name)
 
 
 @pytest.mark.parametrize("destination", ["csvlog", "stderr"])
-def test_what_postgresql_says_after_its_logging_collector_began(folder: Path, destination: str) -> None:
+def test_messages_after_the_logging_collector_started(folder: Path, destination: str) -> None:
     """Real PostgreSQL, whose last checkpoint is gone."""
     programs, data, logs = binaries(18) / "bin", folder / "data", folder / "pg_log"
     run = functools.partial(subprocess.run, capture_output=True, cwd=folder, **unprivileged())

@@ -40,7 +40,9 @@ def test_a_copy_of_data_on_a_later_timeline_begins_after_it() -> None:
     assert timelines.later(65537, 131075) == 196609
 
 
-def test_a_cluster_restored_from_its_own_archive_goes_on_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cluster_restored_from_its_own_archive_keeps_archiving_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     archive, variables, patroni = tmp_path / "wal/18", tmp_path / "env", tmp_path / "patroni.yml"
     (archive / "wal_005").mkdir(parents=True)
     (archive / "wal_005/00000002.history.lz4").touch()
@@ -59,7 +61,7 @@ def test_a_cluster_restored_from_its_own_archive_goes_on_there(tmp_path: Path, m
 
 @pytest.mark.cluster
 def test_a_new_cluster_in_the_directory_of_a_deleted_one(pods: Pods) -> None:
-    """It starts again, its WAL is archived, and it has a base backup of its own."""
+    """The member starts again, archives its WAL and takes its own base backup."""
     (pod,), place = archived(pods, "again", 1)
 
     def restart() -> None:
@@ -71,7 +73,7 @@ def test_a_new_cluster_in_the_directory_of_a_deleted_one(pods: Pods) -> None:
     restart()
     history = Path(place["WALG_FILE_PREFIX"], "wal_005", "00000002.history.lz4")
     wait("its second timeline is archived", history.exists, pod)
-    former = len(backups(open_archive(place)))
+    previous = len(backups(open_archive(place)))
     pod.end()
     shutil.rmtree(pod.data.parent)
     for name in ("again-config", "again-leader"):
@@ -86,4 +88,4 @@ def test_a_new_cluster_in_the_directory_of_a_deleted_one(pods: Pods) -> None:
     assert pod.sql("SELECT array_agg(id ORDER BY id) FROM counted").startswith("{1,")
     archives(pod)
     assert "Failed to read and parse" not in pod.log(), "Patroni understands its history"
-    wait("it has a base backup", lambda: len(backups(open_archive(place))) > former, pod)
+    wait("it has a base backup", lambda: len(backups(open_archive(place))) > previous, pod)

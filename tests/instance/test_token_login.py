@@ -58,8 +58,8 @@ def test_other_logins_are_rejected(provider: Provider, user: str, token: str, re
     assert log == f"login of role {user!r} by token refused: {reason}\n"
 
 
-def test_a_token_goes_to_the_provider_alone(provider: Provider) -> None:
-    """Not to a server that cannot prove who it is, nor to where it sends us, and never into a log."""
+def test_a_token_is_sent_only_to_the_provider(provider: Provider) -> None:
+    """It is never sent to an unverified server or a redirect target, and never logged."""
     admitted, log = login("mira", TOKEN, provider.configuration, None)
     assert not admitted
     assert "certificate" in log

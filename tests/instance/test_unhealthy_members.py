@@ -15,7 +15,7 @@ COUNT = "SELECT count(*) FROM rows"
 
 @pytest.mark.long
 def test_a_replica_whose_wal_was_removed_meanwhile(pods: Pods) -> None:
-    """It was away for longer than its slot was kept."""
+    """It was down for longer than its slot was kept."""
     first, second = two_members(pods, "awayfor", 18)
     first.configure({"postgresql": {"parameters": {"wal_keep_size": "16MB"}}})
     wait("little WAL is kept", lambda: first.sql("SHOW wal_keep_size") == "16MB", first)

@@ -63,7 +63,7 @@ def cluster(
 
 
 def upgrade(pod: Pod, members: int, *options: str, target: int = TARGET) -> str:
-    """As the operator calls it; what it complains about."""
+    """Run the upgrade as the operator does, and return its error output."""
     command = ["python3", f"{pod.root}/scripts/inplace_upgrade.py", str(members), *options]
     try:
         return pod.run(f"PGVERSION={target}", *command)
@@ -91,7 +91,7 @@ def follows(pod: Pod, major: int) -> bool:
 
 
 def is_sound(pod: Pod, major: int) -> None:
-    """All rows are there, and each index fits its table."""
+    """True if all rows exist and each index matches its table."""
     assert pod.sql("SELECT count(*), count(DISTINCT word) FROM before") == "20000|20000"
     pod.run(f"{pod.root}/usr/lib/postgresql/{major}/bin/pg_amcheck", "--all", "--heapallindexed", "-h", sockets(pod))
 
@@ -101,15 +101,16 @@ def sockets(pod: Pod) -> str:
 
 
 def test_statistics_that_were_carried_over_are_not_replaced_by_worse_ones() -> None:
-    """As the page of pg_upgrade says for each version."""
+    """The expectations follow the pg_upgrade documentation of each version."""
     assert finish.analyze_options("17") == (("--analyze-in-stages",),)
     assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
 
 
 def test_upgrade_and_back(pods: Pods) -> None:
-    """One replica joins by links, the other keeps the former data; after writes the store names these again.
+    """One replica joins by links, and the other keeps the previous data. After writes, the store points to it again.
 
-    The second upgrade finds an archive that has the WAL of the first one."""
+    The second upgrade finds an archive with the WAL of the first one.
+    """
     first, second, third = made = cluster(pods, "up", 3, **pods.archive("up"))
     assert "expected 2 members, found 3" in upgrade(first, 2)
     first.sql("CREATE TABLE held (id int, kind regproc)")
@@ -207,28 +208,28 @@ def file_of(pod: Pod, table: str) -> Path:
 
 
 def dying(sandbox: Sandbox, death: str) -> Mapping[str, str]:
-    """Variables of a pod that dies at that moment."""
+    """Return the variables that make a pod die at that point."""
     return {"PGHERD_TEST_DEATH": death, "PYTHONPATH": f"{Path(__file__).with_name('dying')}:{sandbox.pythonpath}"}
 
 
 def restarted(pod: Pod, death: str) -> Mapping[str, str]:
-    """Start the pod so that it dies at that moment; its former variables."""
+    """Restart the pod so that it dies at that point, and return its previous variables."""
     pod.signal(signal.SIGTERM)
     pod.ended()
-    former = pod.variables
-    pod.variables = {**former, **dying(pod.sandbox, death)}
+    previous = pod.variables
+    pod.variables = {**previous, **dying(pod.sandbox, death)}
     pod.start()
     wait("it leads again", pod.is_primary, pod)
-    return former
+    return previous
 
 
 def survives(pod: Pod, death: str, *options: str) -> None:
     """The pod dies as a phase begins or has begun, and starts again: one version serves, with all rows."""
-    former = restarted(pod, death)
+    previous = restarted(pod, death)
     upgrade(pod, 1, *options)
     wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
     pod.end()
-    pod.variables = former
+    pod.variables = previous
     pod.start()
     wait("it serves", pod.is_primary, pod)
     expected = SOURCE if death in RETURNS else TARGET
@@ -253,7 +254,7 @@ def test_death(pods: Pods, death: str) -> None:
 
 @everything
 def test_the_others_went_on_without_the_upgraded_member(pods: Pods) -> None:
-    """The operator ends the pause when the member stays away. Rows that were written since are not given up for it."""
+    """The operator ends the pause if the member stays down. Rows written since then are kept when it returns."""
     first, second = both = cluster(pods, "away", 2, **dying(pods.sandbox, "after:announce"))
     upgrade(first, 2)
     wait("it dies", lambda: first.process is not None and first.process.poll() is not None, first, lives=False)
@@ -274,12 +275,12 @@ def test_the_others_went_on_without_the_upgraded_member(pods: Pods) -> None:
 @everything
 @pytest.mark.parametrize("phase", ["pause", "stop"])
 def test_death_of_the_preparation(pods: Pods, phase: str) -> None:
-    """Patroni may be paused then; the next call takes it out of that, and goes on."""
+    """Patroni may be paused at that point. The next call resumes it and continues."""
     (pod,) = cluster(pods, f"preparation-{phase}", 1)
-    former = restarted(pod, f"after:{phase}")
+    previous = restarted(pod, f"after:{phase}")
     assert upgrade(pod, 1) != ""
     assert version(pod) == SOURCE
-    pod.variables = former
+    pod.variables = previous
     assert upgrade(pod, 1) == ""
     wait("the new version serves", lambda: serves(pod, TARGET), pod)
     assert not pod.patroni("config").get("pause")

@@ -1,4 +1,4 @@
-"""A new member has the version of its cluster's data, whatever ``PGVERSION`` says."""
+"""A new member uses the version of its cluster's data, regardless of ``PGVERSION``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.cluster
 
 
 def install(pod: Pod, major: int) -> None:
-    """One more version in the pod's image."""
+    """Add another version to the pod's image."""
     (pod.root / f"usr/lib/postgresql/{major}").symlink_to(binaries(major))
 
 

@@ -1,4 +1,4 @@
-"""Which archive a pod uses, and what its programs are told about it."""
+"""The archive that a pod uses, and the variables that its programs get."""
 
 from __future__ import annotations
 

@@ -50,7 +50,7 @@ def test_a_promotion_does_not_wait_for_a_summarizer_that_hangs(pods: Pods) -> No
     pods.sandbox.own(archive)
     first, second = two_members(pods, "summaries", 18, **archiving(archive))
     first.sql("CREATE TABLE rows AS SELECT 1 AS id")
-    # It switches the file of WAL. A promotion waits for summaries only if the last file is not full.
+    # This switches the WAL file. A promotion waits for summaries only if the last file is not full.
     wait("the first base backup is made", lambda: list(archive.rglob("*_sentinel.json")), first, second)
     wait("the summarizer runs", lambda: second.sql(SUMMARIZER), second)
     os.kill(int(second.sql(SUMMARIZER)), signal.SIGSTOP)

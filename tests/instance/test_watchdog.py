@@ -126,7 +126,7 @@ def deadline(pod: Pod) -> float:
 
 
 @pytest.mark.cluster
-def test_patroni_of_the_primary_stands_still(pods: Pods) -> None:
+def test_patroni_of_the_primary_hangs(pods: Pods) -> None:
     user = json.dumps({"bootstrap": {"initdb": [{"auth-local": "trust"}], "dcs": {**DCS, "failsafe_mode": True}}})
     primary, replica = two_members(pods, "still", 18, KUBERNETES_USE_CONFIGMAPS="true", SPILO_CONFIGURATION=user)
     wait("the primary has a deadline", lambda: math.isfinite(deadline(primary)), primary)

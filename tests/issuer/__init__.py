@@ -28,7 +28,10 @@ class IssuerServer:
 
 @contextlib.contextmanager
 def issuer(folder: Path, clients: list[Any], people: Mapping[str, Any]) -> Iterator[IssuerServer]:
-    """``people``: claims by name. Those of the client ``hasty`` count for seconds. Skips without Node.js and npm."""
+    """Run an issuer. ``people`` maps names to claims. Tokens of the client ``hasty`` last only seconds.
+
+    Skips the test without Node.js and npm.
+    """
     modules = from_npm(PACKAGE)
     host = own_address()
     port = free_port(host)

@@ -23,7 +23,7 @@ const provider = new Provider(issuer, {
     accountId: name,
     claims: async () => ({ sub: name, ...settings.people[name] }),
   }),
-  // Nobody is asked whether the console may know him.
+  // Skip the consent screen.
   loadExistingGrant: async (context) => {
     const grant = new context.oidc.provider.Grant({
       clientId: context.oidc.client.clientId,

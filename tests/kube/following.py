@@ -1,4 +1,4 @@
-"""Running caches and informers in a test, and comparing what they show with what the server has."""
+"""Runs caches and informers in a test, and compares their content with the server's."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ BRISK = Timing(watch=290, idle=90, relist=3600, first_backoff=0.02, longest_back
 
 @dataclass
 class Following:
-    """One informer that runs, and all changes that it told of."""
+    """A running informer and all changes that it reported."""
 
     informer: Informer[Any]
     changes: list[Change] = field(default_factory=list)
@@ -71,7 +71,7 @@ async def caches_of(kube: Kube, scope: Scope, timing: Timing = BRISK) -> AsyncIt
 
 
 async def shows_the_truth(kube: Kube, follow: Following) -> bool:
-    """The store holds exactly what the server has, in the same versions."""
+    """True if the store holds exactly the server's objects, in the same versions."""
     selection = follow.informer.selection
     live = {item.key: item.metadata.resource_version for item in await kube.list(follow.store.resource, selection)}
     return live == {view.key: view.metadata.resource_version for view in follow.store}

@@ -101,7 +101,7 @@ def stateful_set(name: str, namespace: str) -> Manifest:
 
 
 def every_kind(namespace: str) -> list[Manifest]:
-    """One of each kind, two where two shapes matter."""
+    """Return one object of each kind, or two if two shapes matter."""
     rbac = "rbac.authorization.k8s.io"
     selector = {"matchLabels": {"cluster-name": "c"}}
     deployment = {

@@ -1,4 +1,4 @@
-"""When AWS is asked to change a volume, and what the claim says meanwhile."""
+"""When AWS is asked to change a volume, and the claim's annotations meanwhile."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from pgherd.act.volumes import adjust
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES
 from pgherd.plan.volumes.growth import ADJUSTED
-from pgherd.plan.volumes.provider import ASKED, AdjustVolume, Wish
+from pgherd.plan.volumes.provider import ASKED, AdjustVolume, VolumeSpec
 
 SMALL = EbsVolume(size=5, type="gp3", iops=3000, throughput=125, is_changing=False)
-FASTER = Wish(5, iops=4000)
+FASTER = VolumeSpec(5, iops=4000)
 
 
 @dataclass
@@ -68,7 +68,7 @@ async def test_a_volume_takes_one_change_after_another(local_kube: Kube, aws: Aw
         claim="pgdata-a-0",
         uid=made.metadata.uid,
         volume=f"pv-{namespace}",
-        wish=FASTER,
+        desired=FASTER,
         region="",
     )
     await adjust(kube, step, aws)

@@ -1,4 +1,4 @@
-"""Objects of the reference operator become ours, without anything changing but their owner."""
+"""Adopting the Zalando operator's objects changes only their owner."""
 
 from __future__ import annotations
 
@@ -30,29 +30,29 @@ async def cluster_ip(kube: Kube, service: Ref[Any]) -> str:
     return str(answer["spec"]["clusterIP"])
 
 
-async def test_fields_that_are_no_longer_wanted_go_only_after_the_adoption(kube: Kube) -> None:
+async def test_obsolete_fields_are_removed_only_after_the_adoption(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     old = service("c", namespace)
     old["metadata"]["annotations"] = {"of-the-reference": "x"}
     await written_by_the_reference(kube, SERVICES, old)
-    ref, wanted = SERVICES.of(old), service("c", namespace)
+    ref, desired = SERVICES.of(old), service("c", namespace)
     assert (await kube.get(ref)).metadata.adoptable, "seen before our first apply"
-    applied = await kube.apply(SERVICES, wanted)
+    applied = await kube.apply(SERVICES, desired)
     assert "of-the-reference" in applied.metadata.annotations, "this is why the adoption is needed"
     assert applied.metadata.adoptable
     address = await cluster_ip(kube, ref)
 
-    assert await adopt(kube, wanted) is True
-    adopted = await kube.apply(SERVICES, wanted)
+    assert await adopt(kube, desired) is True
+    adopted = await kube.apply(SERVICES, desired)
     assert "of-the-reference" not in adopted.metadata.annotations
     assert not adopted.metadata.adoptable
     assert adopted.metadata.uid == applied.metadata.uid
     assert await cluster_ip(kube, ref) == address
-    assert fingerprint.is_current(adopted.metadata.annotations, adopted.metadata.ownership, wanted)
-    assert await adopt(kube, wanted) is False
+    assert fingerprint.is_current(adopted.metadata.annotations, adopted.metadata.ownership, desired)
+    assert await adopt(kube, desired) is False
 
 
-async def test_a_stateful_set_keeps_its_generation_when_it_is_as_wanted(kube: Kube) -> None:
+async def test_an_up_to_date_stateful_set_keeps_its_generation(kube: Kube) -> None:
     """Adopting a running cluster must not touch its pods: no new template, no new revision."""
     namespace = await new_namespace(kube)
     manifest = stateful_set("c", namespace)
@@ -66,7 +66,7 @@ async def test_a_stateful_set_keeps_its_generation_when_it_is_as_wanted(kube: Ku
     assert fingerprint.is_current(applied.metadata.annotations, applied.metadata.ownership, manifest)
 
 
-async def test_what_others_own_stays_theirs(kube: Kube) -> None:
+async def test_fields_of_other_managers_stay_theirs(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = service("c", namespace)
     await written_by_the_reference(kube, SERVICES, manifest)
@@ -83,7 +83,7 @@ def entry(manager: str, operation: str, fields: Any, subresource: str = "") -> d
 
 
 async def test_a_change_in_the_middle_of_an_adoption_is_a_conflict(kube: Kube, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A conflict passes by itself and is not reported; the controller of Deployments causes one at each adoption."""
+    """A conflict is transient and is not reported. The Deployment controller causes one at each adoption."""
     namespace = await new_namespace(kube)
     manifest = service("c", namespace)
     await written_by_the_reference(kube, SERVICES, manifest)

@@ -21,7 +21,7 @@ async def test_a_burst_starts_at_once_then_the_rate_holds() -> None:
 
     begin = loop.time()
     await asyncio.gather(*(request() for _ in range(200)))
-    assert sum(moment - begin < 0.001 for moment in started) == 100
+    assert sum(timestamp - begin < 0.001 for timestamp in started) == 100
     assert started == sorted(started)
     assert started[-1] - begin == pytest.approx(2.0, abs=0.05)
 

@@ -19,7 +19,7 @@ from pgherd.kube.fence import Fence
 from pgherd.kube.resources import CONFIG_MAPS, NODES, POSTGRESQLS, SECRETS, STATEFUL_SETS, resource_of
 
 
-async def test_apply_makes_changes_and_removes_what_is_no_longer_wanted(kube: Kube) -> None:
+async def test_apply_makes_changes_and_removes_obsolete_fields(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     made = await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1", b="2"))
     assert made.data == {"a": "1", "b": "2"}
@@ -47,8 +47,8 @@ async def test_an_apply_of_what_must_be_absent_makes_it_or_touches_nothing(kube:
     assert made.data == {}, "it is an apply: what it made, the next one can take away"
 
 
-async def test_a_persons_new_cluster_never_changes_one_that_is_there(kube: Kube) -> None:
-    """Both from the same program: between a person and himself the API server sees no conflict."""
+async def test_creating_a_cluster_never_changes_an_existing_one(kube: Kube) -> None:
+    """Both changes come from the same program, so the API server sees no field conflict."""
     await serve_postgresqls(kube)
     namespace = await new_namespace(kube)
     spec = {"numberOfInstances": 1, "volume": {"size": "1Gi"}, "postgresql": {"version": "18"}}
@@ -174,7 +174,7 @@ async def test_lists_come_in_pages_of_one_snapshot(kube: Kube) -> None:
 
 
 @pytest.mark.parametrize("missing", ["object", "namespace"])
-async def test_what_is_missing_is_not_found(kube: Kube, missing: str) -> None:
+async def test_a_missing_object_is_not_found(kube: Kube, missing: str) -> None:
     namespace = await new_namespace(kube) if missing == "object" else "no-such-namespace"
     assert await kube.find(CONFIG_MAPS.at(namespace, "m")) is None
     with pytest.raises(NotFound, match=f"get ConfigMap {namespace}/m"):
@@ -183,7 +183,7 @@ async def test_what_is_missing_is_not_found(kube: Kube, missing: str) -> None:
         await kube.patch(CONFIG_MAPS.at(namespace, "m"), {"data": {"a": "1"}})
 
 
-async def test_what_the_server_cannot_accept_is_invalid_and_the_message_says_why(kube: Kube) -> None:
+async def test_an_unacceptable_object_is_invalid_and_the_message_says_why(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = stateful_set("c", namespace)
     await kube.apply(STATEFUL_SETS, manifest)
@@ -228,7 +228,7 @@ async def test_a_closed_fence_stops_every_write_and_no_read(kube: Kube) -> None:
 
 
 async def test_a_write_that_waits_for_the_budget_asks_the_fence_when_it_is_sent(local_kube: Kube) -> None:
-    """As after a process stood still: another one may lead by then."""
+    """This happens after a process was suspended. Another operator may lead by then."""
     fence = Fence()
     fence.open_until(asyncio.get_running_loop().time() + 0.1)
     local_kube.connection.budget.pause(0.3)

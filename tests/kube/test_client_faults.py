@@ -1,4 +1,4 @@
-"""Single calls on a server that misbehaves: what the caller is told, and what had an effect."""
+"""Single calls to a faulty server: the errors that the caller sees, and the effects on the server."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ RESOURCE = "configmaps"
 @pytest.mark.parametrize(
     ("code", "expected"), [(409, Conflict), (429, Overloaded), (500, Overloaded), (503, Overloaded)]
 )
-async def test_a_refused_write_is_told_once_and_had_no_effect(
+async def test_a_refused_write_is_reported_once_and_has_no_effect(
     local: Server, local_kube: Kube, code: int, expected: type[KubernetesError]
 ) -> None:
     namespace = await new_namespace(local_kube)
@@ -53,7 +53,7 @@ async def test_a_write_without_an_answer_may_or_may_not_have_happened(
     assert again.metadata.name == "m"
 
 
-async def test_retry_after_is_kept_for_everybody(local: Server, local_kube: Kube) -> None:
+async def test_retry_after_applies_to_all_callers(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", verb="get", resource=RESOURCE, code=429, retry_after=1)
     with pytest.raises(Overloaded) as caught:
@@ -93,7 +93,7 @@ async def test_the_budget_bounds_what_is_sent(local: Server) -> None:
     await kube.close()
 
 
-async def test_a_server_that_is_no_kubernetes_is_told_as_such(local: Server, local_kube: Kube) -> None:
+async def test_a_server_that_is_not_kubernetes_is_reported(local: Server, local_kube: Kube) -> None:
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 14\r\nConnection: close\r\n\r\n<html>Welcome!")

@@ -1,4 +1,4 @@
-"""Kubeconfig files as people have them; the loading itself is the official client's."""
+"""Typical kubeconfig files. The official client does the loading."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ async def test_unusable_files_are_named(tmp_path: Path, content: str | None, sai
     assert str(path) in str(caught.value)
 
 
-async def test_where_the_file_is_looked_for(local: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_search_path_for_the_file(local: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)

@@ -55,7 +55,7 @@ async def test_equal_events_become_one_with_a_count_also_over_a_restart(kube: Ku
     assert found == {"rolling update begins": 5, "rolling update ends": 1}
 
 
-async def test_what_is_said_together_for_the_first_time_is_one_event(kube: Kube) -> None:
+async def test_new_messages_of_one_pass_are_one_event(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     recorder = Recorder(kube)
     for message in ("create Secret/a", "create Secret/b"):

@@ -1,4 +1,4 @@
-"""Leadership: who leads, when it is handed over, and what happens to whoever lost it."""
+"""Leader election: acquiring, handing over and losing the Lease."""
 
 from __future__ import annotations
 
@@ -128,7 +128,7 @@ async def test_only_one_of_many_takes_a_free_lease(kube: Kube) -> None:
         await one.stop()
 
 
-async def test_whoever_is_stopped_before_it_knows_that_it_leads(local: Server, local_kube: Kube) -> None:
+async def test_a_candidate_that_is_stopped_before_it_knows_that_it_leads(local: Server, local_kube: Kube) -> None:
     """The Lease was made, the answer was lost, and then came the end."""
     namespace = await new_namespace(local_kube)
     local.faults.add("cut-after", verb="create", resource="leases.*")
@@ -140,8 +140,8 @@ async def test_whoever_is_stopped_before_it_knows_that_it_leads(local: Server, l
     assert await holder(local_kube, namespace) == ""
 
 
-async def test_without_a_right_to_leases_the_record_stands_elsewhere(local: Server, local_kube: Kube) -> None:
-    """As with the role of the reference. Two such operators see each other."""
+async def test_without_permission_for_leases_the_record_is_stored_elsewhere(local: Server, local_kube: Kube) -> None:
+    """The Zalando operator's role is such a case. Two such operators still see each other."""
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.*", code=403, times=0)
     local.faults.add("status", verb="create", resource="configmaps", code=403, times=0)
@@ -168,7 +168,7 @@ async def test_a_server_that_starts_moves_no_candidate_to_another_record(local: 
 async def test_a_server_that_refuses_everything_for_a_while_makes_no_second_leader(
     local: Server, local_kube: Kube
 ) -> None:
-    """It has just started, and knows no roles yet; the leader's Lease lasts longer than that."""
+    """The API server has just started and has not read its roles. The leader's Lease outlasts that."""
     namespace = await new_namespace(local_kube)
     one = candidate(local_kube, namespace, "one", duration=9.0, renew=8.0)
     await until(lambda: one.leads)
@@ -307,7 +307,7 @@ async def test_the_effects_of_a_leader_stop_with_its_leadership(local: Server, l
 
 
 @pytest.mark.looptime
-async def test_a_fence_holds_until_its_moment_and_never_again_after_it_was_closed() -> None:
+async def test_a_fence_holds_until_its_deadline_and_never_reopens_after_closing() -> None:
     fence = Fence()
     loop = asyncio.get_running_loop()
     with pytest.raises(Fenced):

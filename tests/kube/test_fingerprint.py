@@ -111,8 +111,8 @@ def test_not_current_after_any_difference() -> None:
     manifest = stateful_set("c", "default")
     live = decoded(manifest)
 
-    def current(annotations: dict[str, str], owned: bytes, wanted: dict[str, Any]) -> bool:
-        return fingerprint.is_current(annotations, owned, wanted)
+    def current(annotations: dict[str, str], owned: bytes, desired: dict[str, Any]) -> bool:
+        return fingerprint.is_current(annotations, owned, desired)
 
     changed = deepcopy(manifest)
     changed["spec"]["replicas"] = 3
@@ -126,7 +126,7 @@ def test_not_current_after_any_difference() -> None:
     assert not current(edited.annotations, edited.ownership, manifest), "another client took a field"
 
 
-def test_who_else_updates_is_known_for_adoption() -> None:
+def test_other_updating_managers_are_known_for_adoption() -> None:
     go_operator = entry("postgres-operator", "Update", {"f:spec": {}})
     live = decoded(service("c", "default"), go_operator, entry("kubelet", "Update", {}, subresource="status"))
     assert live.updated_by == ("postgres-operator",)

@@ -1,4 +1,4 @@
-"""Patroni's state of an earlier cluster: deleted where nothing of its data is left, whatever labels say."""
+"""Patroni's state of an earlier cluster is deleted if none of its data remains, regardless of labels."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def test_a_claim_without_labels_keeps_it(kube: Kube, name: str, held: bool
     assert (await kube.find(CONFIG_MAPS.at(namespace, "c-config")) is not None) is held
 
 
-async def test_only_what_was_seen_goes(kube: Kube) -> None:
+async def test_only_observed_objects_are_deleted(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     await kube.create(CONFIG_MAPS, config_map("c-config", namespace))
     step = ForgetState(

@@ -27,7 +27,7 @@ IN_MEMORY = 'mkdir -p /home/postgres/pgdata && mount -t tmpfs none /home/postgre
 
 
 def run(script: str, disk: Path) -> subprocess.CompletedProcess[str]:
-    """In a mount namespace of its own, which takes what was mounted along."""
+    """Run in a separate mount namespace, so that the mounts end with it."""
     private = f"mount -t tmpfs none /home\n{script}"
     command = ["unshare", "--mount", "sh", "-c", private, "sh", str(disk), GROW]
     return subprocess.run(command, capture_output=True, text=True, check=False)

@@ -15,7 +15,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS
 from pgherd.plan.steps import Adopt, CreateSecret, Delete, PatchObject
 
-FORMER = "5f0c2c0e-0000-4000-8000-000000000000"
+PREVIOUS = "5f0c2c0e-0000-4000-8000-000000000000"
 
 
 async def pod(kube: Kube) -> tuple[str, str]:
@@ -49,26 +49,26 @@ async def annotations(kube: Kube, namespace: str) -> dict[str, str]:
 async def test_a_mark_reaches_only_the_pod_that_was_seen(kube: Kube) -> None:
     namespace, uid = await pod(kube)
     with pytest.raises(Conflict):
-        await patch_object(kube, marking(namespace, FORMER))
+        await patch_object(kube, marking(namespace, PREVIOUS))
     assert "mark" not in await annotations(kube, namespace)
     await patch_object(kube, marking(namespace, uid))
     assert (await annotations(kube, namespace))["mark"] == "set"
 
 
-async def test_what_the_server_refuses_for_itself_is_no_conflict(kube: Kube) -> None:
+async def test_a_refusal_by_the_server_itself_is_no_conflict(kube: Kube) -> None:
     namespace, uid = await pod(kube)
     with pytest.raises(Invalid):
         await patch_object(kube, marking(namespace, uid, spec={"containers": "no list"}))
 
 
 async def test_a_pod_that_is_gone_needs_no_mark(kube: Kube) -> None:
-    await patch_object(kube, marking(await new_namespace(kube), FORMER))
+    await patch_object(kube, marking(await new_namespace(kube), PREVIOUS))
 
 
 async def test_an_adoption_marks_only_the_pods_that_were_seen(kube: Kube) -> None:
     namespace, uid = await pod(kube)
     step = Adopt(
-        reason="a test", cluster="a", namespace=namespace, adoptions=(), pods=(("a", FORMER),), digest="of another"
+        reason="a test", cluster="a", namespace=namespace, adoptions=(), pods=(("a", PREVIOUS),), digest="of another"
     )
     with pytest.raises(Conflict):
         await adopt(kube, step)
@@ -81,7 +81,7 @@ async def test_a_deletion_reaches_only_what_was_seen(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": namespace}}
     made = await kube.create(CONFIG_MAPS, manifest)
-    step = Delete(reason="a test", kind="ConfigMap", namespace=namespace, name="a", uid=FORMER)
+    step = Delete(reason="a test", kind="ConfigMap", namespace=namespace, name="a", uid=PREVIOUS)
     await delete(kube, step)
     assert await kube.find(CONFIG_MAPS.at(namespace, "a")) is not None
     await delete(kube, Delete(**{**vars(step), "uid": made.metadata.uid}))
@@ -92,7 +92,7 @@ async def test_a_secret_elsewhere_belongs_to_the_cluster_that_was_first(kube: Ku
     """Two clusters of one name, in two namespaces, want the same Secret in a third."""
     namespace = await new_namespace(kube)
 
-    def wanted(cluster: str, password: str) -> CreateSecret:
+    def desired(cluster: str, password: str) -> CreateSecret:
         metadata = {
             "name": "shop.reader.acid-demo",
             "namespace": namespace,
@@ -105,9 +105,9 @@ async def test_a_secret_elsewhere_belongs_to_the_cluster_that_was_first(kube: Ku
             manifest={"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data},
         )
 
-    await create_secret(kube, wanted("one/acid-demo", "MQ=="))
+    await create_secret(kube, desired("one/acid-demo", "MQ=="))
     with pytest.raises(Conflict, match="belongs to cluster one/acid-demo; rename the role") as refused:
-        await create_secret(kube, wanted("two/acid-demo", "Mg=="))
+        await create_secret(kube, desired("two/acid-demo", "Mg=="))
     assert refused.value.reason == "ForeignObject"
     live = await kube.get(SECRETS.at(namespace, "shop.reader.acid-demo"))
     assert live.metadata.annotations[CLUSTER] == "one/acid-demo"

@@ -1,4 +1,4 @@
-"""Caches on well-behaved servers: localkube and a real kube-apiserver."""
+"""Caches with servers that have no faults: localkube and a real kube-apiserver."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def postgresql(name: str, namespace: str) -> dict[str, object]:
 
 
 def remembering(kube: Kube, caches: Caches) -> Kube:
-    """As the leader writes."""
+    """Return a client that records its writes, as the leader's does."""
     fence = Fence()
     fence.open_until(math.inf)
     return kube.fenced(fence, caches)
@@ -78,7 +78,7 @@ async def test_an_ordinary_end_of_the_stream_does_not_start_from_nothing(kube: K
         assert follow.informer.lists == 1
 
 
-async def test_the_hourly_list_comes(kube: Kube) -> None:
+async def test_the_hourly_list_is_made(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     async with following(kube, namespace, timing=replace(BRISK, relist=1.0)) as follow:
         await until(lambda: follow.informer.lists >= 3)
@@ -125,7 +125,7 @@ async def test_heartbeats_are_read_together_and_news_are_not_lost(kube: Kube, mo
         await until(lambda: len(follow.changes) == 2)
 
 
-def test_informers_that_wait_read_at_the_same_moment() -> None:
+def test_waiting_informers_read_at_the_same_time() -> None:
     timing = Timing(heartbeats=0.5)
     assert [now + timing.until_reading(now) for now in (7.0, 7.125, 7.375)] == [7.5, 7.5, 7.5]
 
@@ -173,16 +173,16 @@ async def test_an_own_status_triggers_nothing_and_any_other_change_does(kube: Ku
 
 
 async def test_several_namespaces_but_no_other(kube: Kube) -> None:
-    wanted = [await new_namespace(kube), await new_namespace(kube)]
+    desired = [await new_namespace(kube), await new_namespace(kube)]
     other = await new_namespace(kube)
-    scope = Scope(namespaces=tuple(wanted), resources=(CONFIG_MAPS,), children_label="cluster-name")
+    scope = Scope(namespaces=tuple(desired), resources=(CONFIG_MAPS,), children_label="cluster-name")
     async with caches_of(kube, scope) as (caches, _):
-        for namespace in (other, *wanted):
+        for namespace in (other, *desired):
             await kube.apply(CONFIG_MAPS, config_map("m", namespace))
         await until(lambda: len(caches.store(CONFIG_MAPS)) == 2)
-        assert caches.store(CONFIG_MAPS).keys() == {Key(namespace, "m") for namespace in wanted}
-        await kube.delete(CONFIG_MAPS.at(wanted[0], "m"))
-        await until(lambda: caches.store(CONFIG_MAPS).keys() == {Key(wanted[1], "m")})
+        assert caches.store(CONFIG_MAPS).keys() == {Key(namespace, "m") for namespace in desired}
+        await kube.delete(CONFIG_MAPS.at(desired[0], "m"))
+        await until(lambda: caches.store(CONFIG_MAPS).keys() == {Key(desired[1], "m")})
 
 
 async def test_an_own_write_is_known_at_once_and_an_older_state_never_after(kube: Kube) -> None:
@@ -208,7 +208,7 @@ async def test_an_own_write_is_known_at_once_and_an_older_state_never_after(kube
         assert ending.metadata.deleting, "it ends when its processes have"
 
 
-async def test_what_was_deleted_meanwhile_does_not_come_back_with_a_late_answer(kube: Kube) -> None:
+async def test_a_late_response_does_not_restore_a_deleted_object(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     async with caches_of(kube, Scope((namespace,), (CONFIG_MAPS,))) as (caches, _):
         late = await kube.apply(CONFIG_MAPS, config_map("m", namespace))

@@ -23,17 +23,17 @@ async def namespace(local_kube: Kube) -> str:
     return await new_namespace(local_kube)
 
 
-async def write(kube: Kube, namespace: str, *wanted: str) -> None:
-    for name in wanted:
+async def write(kube: Kube, namespace: str, *desired: str) -> None:
+    for name in desired:
         await kube.apply(CONFIG_MAPS, config_map(name, namespace))
 
 
 async def watching(local: Server, follow: Following) -> None:
-    """The stream stands: cutting it now cuts something."""
+    """Wait until the watch is open, so that cutting it has an effect."""
     await until(lambda: local.faults.counts["watch", RESOURCE] >= follow.informer.watches > 0)
 
 
-async def test_a_watch_that_is_cut_goes_on_from_where_it_was(local: Server, local_kube: Kube, namespace: str) -> None:
+async def test_a_cut_watch_resumes(local: Server, local_kube: Kube, namespace: str) -> None:
     async with following(local_kube, namespace) as follow:
         await write(local_kube, namespace, "a")
         await until(lambda: follow.names == {"a"})
@@ -45,9 +45,7 @@ async def test_a_watch_that_is_cut_goes_on_from_where_it_was(local: Server, loca
 
 
 @pytest.mark.parametrize("action", ["cut-before", "cut-after"])
-async def test_a_connection_that_breaks_goes_on_from_where_it_was(
-    local: Server, local_kube: Kube, namespace: str, action: str
-) -> None:
+async def test_a_broken_connection_resumes(local: Server, local_kube: Kube, namespace: str, action: str) -> None:
     local.faults.add(action, resource=RESOURCE, verb="watch", times=2)  # type: ignore[arg-type]
     async with following(local_kube, namespace) as follow:
         await write(local_kube, namespace, "a", "b")
@@ -104,7 +102,7 @@ async def test_refused_lists_are_asked_again(
         assert follow.informer.lists == times + 1
 
 
-async def test_an_error_inside_the_stream_goes_on_from_where_it_was(
+async def test_a_watch_resumes_after_an_error_inside_the_stream(
     local: Server, local_kube: Kube, namespace: str
 ) -> None:
     async with following(local_kube, namespace) as follow:
@@ -144,7 +142,7 @@ async def test_a_stream_that_falls_silent_is_replaced(local: Server, local_kube:
         assert follow.informer.lists == 1
 
 
-async def test_events_that_come_twice_are_told_once(local: Server, local_kube: Kube, namespace: str) -> None:
+async def test_duplicate_events_are_reported_once(local: Server, local_kube: Kube, namespace: str) -> None:
     local.faults.add("duplicate-events", resource=RESOURCE, times=0)
     async with following(local_kube, namespace) as follow:
         await write(local_kube, namespace, "a", "b")
@@ -191,7 +189,7 @@ async def test_a_server_with_a_younger_history_is_believed(local: Server, local_
 async def test_a_younger_history_that_overtakes_is_seen_too(
     local: Server, local_kube: Kube, namespace: str, writes: int
 ) -> None:
-    """The restored server has written past what was seen before its list is taken: no version is lower than ours."""
+    """The restored server passes the last seen version before it is listed, so no version is lower than ours."""
     assert local.cluster is not None
     kept = await local_kube.apply(CONFIG_MAPS, config_map("kept", namespace, a="old"))
     slow = replace(BRISK, first_backoff=0.4, longest_backoff=0.4)
@@ -236,9 +234,7 @@ async def test_a_server_that_is_unreachable_for_long_is_found_again(
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_whatever_happens_the_cache_becomes_true(
-    local: Server, local_kube: Kube, namespace: str, seed: int
-) -> None:
+async def test_the_cache_converges_after_any_faults(local: Server, local_kube: Kube, namespace: str, seed: int) -> None:
     """Random writes under random faults; once they end, the cache equals the server and every change was told."""
     draw = random.Random(seed)
     writer = await local.connect()

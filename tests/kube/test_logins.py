@@ -45,7 +45,7 @@ ASKING = {"apiGroups": ["certificates.k8s.io"], "resources": ["certificatesignin
 
 @dataclass
 class People:
-    """``ann`` may log in to ``shop``, ``eve`` may ask and is allowed nothing; the operator has its own role."""
+    """Test users: ``ann`` may log in to ``shop``, and ``eve`` may only ask. The operator has its own role."""
 
     server: KubeServer
     namespace: str
@@ -110,7 +110,7 @@ def allow(server: KubeServer, namespace: str, name: str, rules: list[Any], every
     assert server.call("POST", f"{place}/{kind.lower()}bindings", binding).code == 201
 
 
-def wish(namespace: str, name: str, cluster: str = "shop", **claims: Any) -> dict[str, Any]:
+def requested(namespace: str, name: str, cluster: str = "shop", **claims: Any) -> dict[str, Any]:
     pem = certificate_request(SUBJECT.format(cluster=f"{namespace}/{cluster}", verifier=VERIFIER))
     request = base64.b64encode(pem.encode()).decode()
     return {
@@ -122,7 +122,7 @@ def wish(namespace: str, name: str, cluster: str = "shop", **claims: Any) -> dic
 
 
 async def create(kube: Kube, request: dict[str, Any]) -> str:
-    """Rights that were given a moment ago are not known at once."""
+    """Create a request, retrying until new permissions take effect."""
 
     async def created() -> bool:
         try:
@@ -138,8 +138,8 @@ async def create(kube: Kube, request: dict[str, Any]) -> str:
 async def test_no_user_asks_in_the_name_of_another(people: People) -> None:
     ann = people.user("ann")
     claims = {"username": ann, "uid": "1", "groups": ["system:masters"], "extra": {"a": ["b"]}}
-    forged = await create(people.eve, wish(people.namespace, "forged", **claims))
-    honest = await create(people.ann, wish(people.namespace, "honest"))
+    forged = await create(people.eve, requested(people.namespace, "forged", **claims))
+    honest = await create(people.ann, requested(people.namespace, "honest"))
 
     async def judged() -> bool:
         asked = await people.asked()
@@ -153,8 +153,8 @@ async def test_no_user_asks_in_the_name_of_another(people: People) -> None:
 
 
 async def test_no_user_changes_the_request_of_another(people: People) -> None:
-    name = await create(people.ann, wish(people.namespace, "ann"))
-    other = wish(people.namespace, "ann", "elsewhere")["spec"]
+    name = await create(people.ann, requested(people.namespace, "ann"))
+    other = requested(people.namespace, "ann", "elsewhere")["spec"]
     with pytest.raises(Forbidden):
         await people.eve.patch(LOGIN_REQUESTS.at("", name), {"spec": other})
     before = (await people.admin.get(LOGIN_REQUESTS.at("", name))).spec
@@ -163,7 +163,7 @@ async def test_no_user_changes_the_request_of_another(people: People) -> None:
 
 
 async def test_a_right_for_one_cluster_is_none_for_another(people: People) -> None:
-    name = await create(people.ann, wish(people.namespace, "other", "till"))
+    name = await create(people.ann, requested(people.namespace, "other", "till"))
     assert not (await people.asked("till"))[name].allowed
 
 
@@ -187,7 +187,7 @@ async def test_the_answer_of_the_operator_reaches_the_asker(people: People) -> N
             await asyncio.sleep(0.05)
 
     key = Key(people.namespace, "shop")
-    await create(people.ann, wish(people.namespace, "first"))
+    await create(people.ann, requested(people.namespace, "first"))
     await until(lambda: _all_allowed(people))
     serving = asyncio.create_task(serve())
     try:

@@ -63,7 +63,7 @@ async def looked(caches: Caches, kube: Kube, namespace: str) -> tuple[set[str], 
     ],
     ids=["watch", "list", "get"],
 )
-async def test_what_is_not_followed_is_asked_for(
+async def test_kinds_that_are_not_watched_are_fetched(
     local: Server, local_kube: Kube, refused: tuple[str, ...], names: set[str], gap: bool
 ) -> None:
     namespace = await new_namespace(local_kube)
@@ -76,14 +76,14 @@ async def test_what_is_not_followed_is_asked_for(
         found, unread = await looked(caches, local_kube, namespace)
         assert found == names
         assert list(unread) == (["ConfigMap"] if gap else [])
-        # Also what came since.
+        # This includes objects created since.
         if not gap:
             await child(local_kube, namespace, f"{CLUSTER}-leader")
             assert (await looked(caches, local_kube, namespace))[0] == names | {f"{CLUSTER}-leader"}
 
 
 async def test_an_operation_is_seen_as_soon_as_the_server_allows_it(local: Server, local_kube: Kube) -> None:
-    """It has just started, and refused everything for some seconds; kinds are followed again one after another."""
+    """The API server has just started and refused everything for some seconds. The watches resume one by one."""
     namespace = await new_namespace(local_kube)
     await register(local_kube, crds())
     refused = local.faults.add("status", resource=POSTGRES_OPERATIONS.name, code=403, times=0)

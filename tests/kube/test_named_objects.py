@@ -60,7 +60,7 @@ async def calls(local_kube: Kube, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return asked
 
 
-async def test_a_second_look_asks_nothing(local: Server, local_kube: Kube, calls: list[str]) -> None:
+async def test_a_second_observation_makes_no_request(local: Server, local_kube: Kube, calls: list[str]) -> None:
     home, here = await new_namespace(local_kube), await new_namespace(local_kube)
     await make_config_map(local_kube, home, "env", A="1")
     await make_secret(local_kube, here, "env", TOKEN=HIDDEN, KEY=HIDDEN)
@@ -94,8 +94,8 @@ async def test_nothing_named_nothing_asked(local_kube: Kube, calls: list[str]) -
     assert calls == []
 
 
-async def test_what_was_missing_is_asked_for_again(local_kube: Kube, calls: list[str]) -> None:
-    """A ConfigMap may also stand in the namespace of the cluster."""
+async def test_a_missing_object_is_fetched_again(local_kube: Kube, calls: list[str]) -> None:
+    """The ConfigMap may also be in the cluster's namespace."""
     home, here = await new_namespace(local_kube), await new_namespace(local_kube)
     reader = NamedObjectsReader(local_kube, home)
     options = config(pod_environment_configmap="env", pod_environment_secret="env")
@@ -142,14 +142,14 @@ async def test_a_binary_file_of_a_config_map_is_one_of_its_keys(local_kube: Kube
     assert await NamedObjectsReader(local_kube, here).missing(Key(here, "acid-a"), [files]) is None
 
 
-async def test_what_may_not_be_read_counts_as_existing(local: Server, local_kube: Kube) -> None:
+async def test_an_unreadable_object_counts_as_existing(local: Server, local_kube: Kube) -> None:
     reader = NamedObjectsReader(local_kube, "default")
     local.faults.add("status", verb="get", resource="secrets", code=403, times=0)
     assert await reader.missing(Key("default", "acid-a"), [Reference("spec.tls", "Secret", "hidden", ("a",))]) is None
 
 
 async def test_a_renewed_certificate_is_read_after_a_pass_that_failed(local_kube: Kube) -> None:
-    """Its authority may be another one, and then no connection to the database succeeds."""
+    """Its authority may differ, and then no connection to the database would succeed."""
     here = await new_namespace(local_kube)
     cluster, reader = Key(here, "acid-a"), NamedObjectsReader(local_kube, here)
     tls = Tls.model_validate({"secretName": "cert", "caFile": "ca.crt"})
@@ -167,7 +167,7 @@ async def test_a_renewed_certificate_is_read_after_a_pass_that_failed(local_kube
 
 
 async def test_the_secrets_of_clusters_are_as_the_caches_have_them(local_kube: Kube, calls: list[str]) -> None:
-    """So a cluster that is made again is not looked at with the authority of the former one."""
+    """Otherwise a recreated cluster would be verified with the previous cluster's authority."""
     caches = Caches()
     reader = NamedObjectsReader(local_kube, "here", caches=caches)
     for version, key in enumerate(("a", "b"), 1):
@@ -177,7 +177,7 @@ async def test_the_secrets_of_clusters_are_as_the_caches_have_them(local_kube: K
     assert calls == []
 
 
-async def test_what_may_not_be_read_is_not_the_same_as_what_is_missing(local: Server, local_kube: Kube) -> None:
+async def test_an_unreadable_object_differs_from_a_missing_one(local: Server, local_kube: Kube) -> None:
     here = await new_namespace(local_kube)
     await make_secret(local_kube, here, "env", TOKEN=HIDDEN)
     await make_secret(local_kube, here, "roles", u="robot", p=HIDDEN)
@@ -205,7 +205,7 @@ async def test_what_may_not_be_read_is_not_the_same_as_what_is_missing(local: Se
     assert list(allowed.infrastructure_roles) == ["robot"]
 
 
-async def test_what_changed_is_noticed_and_wakes_once(local: Server, local_kube: Kube, calls: list[str]) -> None:
+async def test_a_change_is_noticed_and_triggers_one_pass(local: Server, local_kube: Kube, calls: list[str]) -> None:
     here = await new_namespace(local_kube)
     await make_config_map(local_kube, here, "env", A="1")
     options = config(pod_environment_configmap=f"{here}/env", pod_environment_secret="late")
@@ -222,7 +222,7 @@ async def test_what_changed_is_noticed_and_wakes_once(local: Server, local_kube:
     assert found.pod_configmap == {"A": "2"}
     assert not [call for call in calls if "configmaps" in call], "it was read just now"
 
-    # One that was missing comes, and goes.
+    # A missing object is created and deleted again.
     await make_secret(local_kube, here, "late", TOKEN=HIDDEN)
     assert await reader.changed()
     assert (await reader.read(here, options, backup=False)).pod_secret_keys == ("TOKEN",)
@@ -244,7 +244,7 @@ async def test_an_answer_that_fails_is_no_change(local: Server, local_kube: Kube
     assert not await reader.changed()
 
 
-async def test_whoever_follows_is_told_of_a_change_and_survives_a_server_that_is_busy(
+async def test_a_follower_is_notified_of_a_change_and_survives_a_busy_server(
     local: Server, local_kube: Kube, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(named_objects, "FOLLOWED", 0.05)

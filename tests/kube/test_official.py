@@ -1,4 +1,4 @@
-"""In processes of their own: what was imported once stays imported."""
+"""These tests run in separate processes, because imports cannot be undone."""
 
 from __future__ import annotations
 

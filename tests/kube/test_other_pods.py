@@ -38,7 +38,7 @@ def named(key: str, namespace: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize("kind", [service, budget, members])
 async def test_a_renamed_label_takes_no_service_from_its_pods(kube: Kube, kind: Any) -> None:
-    """``cluster_name_label`` was changed and the operator started again: it sees none of what its clusters have."""
+    """``cluster_name_label`` was changed and the operator restarted, so it sees none of its clusters' objects."""
     namespace = await new_namespace(kube)
     old, new = kind("cluster-name", namespace), kind("cluster", namespace)
     resource = resource_of(old["kind"])
@@ -47,5 +47,5 @@ async def test_a_renamed_label_takes_no_service_from_its_pods(kube: Kube, kind: 
     with pytest.raises(Conflict, match="selects other pods"):
         await objects.apply(kube, Apply(reason="it does not exist", manifest=new))
     assert (await kube.get(resource.of(old))) == before
-    # One that lost its label only gets it back.
+    # An object that only lost its label gets it back.
     await objects.apply(kube, Apply(reason="it does not exist", manifest=old))

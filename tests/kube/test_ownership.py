@@ -49,7 +49,7 @@ EDITS: list[tuple[str, Any]] = [
 
 @pytest.mark.parametrize("edit", [edit for _, edit in EDITS], ids=[name for name, _ in EDITS])
 async def test_an_edit_by_another_client_shows_and_is_repaired(kube: Kube, edit: Any) -> None:
-    """Nothing is remembered between the two looks, so this is also the edit made while the operator was down."""
+    """Nothing is remembered between the two passes, so this also covers an edit while the operator was down."""
     namespace = await new_namespace(kube)
     manifest = stateful_set("c", namespace)
     ref = STATEFUL_SETS.of(manifest)

@@ -108,7 +108,7 @@ def make_certificate(folder: Path) -> None:
 
 @asynccontextmanager
 async def server_with_certificates(folder: Path, answer: bytes) -> AsyncIterator[tuple[str, bytes]]:
-    """A server that lets in whoever has its certificate; its URL and that certificate with its key."""
+    """Run a server that requires a client certificate. Yield its URL, and the certificate with its key."""
     make_certificate(folder)
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(folder / "certificate"))
     tls.load_cert_chain(folder / "certificate", folder / "key")

@@ -52,7 +52,7 @@ def shared() -> Iterator[Path]:
 
 
 async def test_commands_logs_and_the_view_of_a_pod(running: Running) -> None:
-    """One pod for all of it: a pod takes longer to start than these take together."""
+    """All checks share one pod, because starting it takes longer than they do."""
     assert await running.run("sh", "-c", "echo out; echo err >&2; exit 7") == (7, b"out\n", b"err\n")
     assert await running.run("true") == (0, b"", b"")
     assert await running.run("cat", stdin="grüße".encode()) == (0, "grüße".encode(), b"")

@@ -199,7 +199,7 @@ async def test_work_serialises_each_key_and_overlaps_different_ones() -> None:
 
 
 @pytest.mark.looptime
-async def test_few_begin_at_once_and_whoever_waits_for_long_makes_room() -> None:
+async def test_few_passes_begin_at_once_and_a_long_wait_frees_its_slot() -> None:
     queue: Queue[int] = Queue()
     begun: dict[int, float] = {}
     start = asyncio.get_running_loop().time()

@@ -45,7 +45,7 @@ def fields_of(found: dict[str, Any]) -> Any:
 
 
 def changed(definition: dict[str, Any]) -> dict[str, Any]:
-    """With a field that this release does not know."""
+    """Return the CRD with a field that this release does not know."""
     one = copy.deepcopy(definition)
     fields: dict[str, Any] = one["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
     fields["fromTheFuture"] = {"type": "string"}
@@ -61,7 +61,7 @@ async def test_made_once_and_then_left_alone(kube: Kube, definition: dict[str, A
 
 
 async def test_none_of_ours_counts_as_overwritten(kube: Kube, caplog: pytest.LogCaptureFixture) -> None:
-    """Whatever defaults the API server adds."""
+    """This holds despite the defaults that the API server adds."""
     definitions = [in_group_of_its_own(one) for one in crds()]
     await register(kube, definitions)
     await register(kube, definitions)
@@ -78,15 +78,13 @@ async def test_an_older_one_is_brought_up_to_date(kube: Kube, definition: dict[s
 
 
 async def test_an_unmarked_one_is_brought_up_to_date(kube: Kube, definition: dict[str, Any]) -> None:
-    """As Helm and kubectl make it from a chart or a file."""
+    """The CRD is created as Helm and kubectl would create it."""
     await kube.create(CUSTOM_RESOURCE_DEFINITIONS, definition)
     await register(kube, [definition])
     assert (await live(kube, definition))["metadata"]["annotations"][RELEASE] == __version__
 
 
-async def test_one_that_the_former_operator_overwrote_is_brought_up_to_date(
-    kube: Kube, definition: dict[str, Any]
-) -> None:
+async def test_a_crd_that_the_zalando_operator_overwrote_is_updated(kube: Kube, definition: dict[str, Any]) -> None:
     """After a way back. It replaces the spec and leaves our annotations."""
     await register(kube, [definition])
     theirs = changed(await live(kube, definition))
@@ -97,7 +95,7 @@ async def test_one_that_the_former_operator_overwrote_is_brought_up_to_date(
 
 
 def overwritten(found: dict[str, Any]) -> dict[str, Any]:
-    """Without a field that only we have, and our annotations as ``kubectl apply`` leaves them."""
+    """Return the CRD without one of pgherd's own fields, and with the annotations that ``kubectl apply`` leaves."""
     one = copy.deepcopy(found)
     one["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"].popitem()
     return one
@@ -111,7 +109,7 @@ async def replaced_by_kubectl(kube: Kube, definition: dict[str, Any]) -> None:
 async def test_one_that_another_program_overwrote_is_restored(
     kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """At the next start, and while the operator runs."""
+    """It is restored at the next start, and while the operator runs."""
     monkeypatch.setattr(registration, "FOLLOWED", 0.1)
     await register(kube, [definition])
     ours = fields_of(await live(kube, definition))
@@ -131,7 +129,7 @@ async def test_one_that_another_program_overwrote_is_restored(
 
 
 def test_a_program_that_insists_wakes_the_clusters_rarely() -> None:
-    """For example one that keeps the reference's definition as its repository has it."""
+    """An example is a program that keeps the Zalando CRD in sync with its repository."""
     pauses = [registration.FOLLOWED]
     while pauses[-1] < registration.RAREST:
         pauses.append(registration.next_pause(pauses[-1], restored=True))

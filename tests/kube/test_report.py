@@ -47,7 +47,7 @@ async def told(kube: Kube, recorder: Recorder) -> list[str]:
     return sorted(f"{event.type} {event.reason} {event.message}" for event in found)
 
 
-async def test_a_cluster_that_is_held_back_is_written_once_whatever_its_lag(
+async def test_a_blocked_cluster_is_written_once_regardless_of_its_lag(
     local_kube: Kube, resource: PostgresqlResource
 ) -> None:
     reporter = Reporter(local_kube, Recorder(local_kube))
@@ -63,8 +63,8 @@ async def test_a_cluster_that_is_held_back_is_written_once_whatever_its_lag(
     assert live.metadata.resource_version == written.metadata.resource_version
 
 
-async def test_a_deletion_that_fails_is_told(local: Server, local_kube: Kube, resource: PostgresqlResource) -> None:
-    """``kubectl delete`` waits meanwhile, and ``kubectl describe`` says what for."""
+async def test_a_failed_deletion_is_reported(local: Server, local_kube: Kube, resource: PostgresqlResource) -> None:
+    """``kubectl delete`` waits meanwhile, and ``kubectl describe`` shows the reason."""
     recorder = Recorder(local_kube)
     reporter = Reporter(local_kube, recorder)
     going = observed([LEADER, REPLICA], metadata=deleted(), status={"PostgresClusterStatus": "Running"})

@@ -39,7 +39,7 @@ def with_new_template(resource: PostgresqlResource) -> PlannedPass:
     return PlannedPass(Observed(resource.key, resource, None, {}), Plan(resource.key, (Section("pods", (step,)),)))
 
 
-async def test_a_turn_that_could_not_be_written_down_is_nobodys(local: Server, local_kube: Kube) -> None:
+async def test_a_slot_that_could_not_be_recorded_stays_free(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     await serve_postgresqls(local_kube)
     async with caches_of(local_kube, Scope((namespace,), (POSTGRESQLS,))) as (caches, changes):

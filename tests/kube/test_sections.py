@@ -20,11 +20,11 @@ from plan.worlds import KEY, LEADER, REPLICA, make_cluster
 async def test_a_refused_service_annotation_does_not_keep_the_cluster_from_growing(
     local: Server, local_kube: Kube
 ) -> None:
-    """A cloud refuses the annotation of a load balancer, for as long as it stands in the manifest."""
+    """A cloud refuses a load balancer annotation for as long as it is in the manifest."""
     await local_kube.apply(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": KEY.namespace}})
     local.faults.add("status", verb="patch", resource="services", code=422, times=0)
-    wish = {"serviceAnnotations": {"cloud/thing": "wrong"}, "numberOfInstances": 3}
-    plan = plan_cluster(make_cluster([LEADER, REPLICA], spec=wish, was={}))
+    request = {"serviceAnnotations": {"cloud/thing": "wrong"}, "numberOfInstances": 3}
+    plan = plan_cluster(make_cluster([LEADER, REPLICA], spec=request, was={}))
     async with aiohttp.ClientSession() as http:
         outcome = await act(plan, Clients(local_kube, http), Target(), lambda step: None)
     assert outcome.failed.keys() == {"services"}

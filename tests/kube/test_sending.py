@@ -1,4 +1,4 @@
-"""``pgherd apply`` of manifests that another program applied before: what is removed from the file is removed."""
+"""``pgherd apply`` after another program applied the manifest: fields removed from the file are removed."""
 
 from __future__ import annotations
 
@@ -43,9 +43,9 @@ def manifest(namespace: str) -> dict[str, Any]:
     }
 
 
-def edited(former: dict[str, Any]) -> dict[str, Any]:
-    """Everything that a person may remove is removed, and a value is changed."""
-    new = deepcopy(former)
+def edited(previous: dict[str, Any]) -> dict[str, Any]:
+    """Return the manifest without all optional fields, and with one value changed."""
+    new = deepcopy(previous)
     del new["metadata"]["labels"]["tier"]
     for section, name in (("users", "admin"), ("databases", "old"), ("postgresql", "parameters")):
         del new["spec"][section][name]
@@ -57,48 +57,48 @@ def content(obj: dict[str, Any]) -> dict[str, Any]:
     return {"labels": obj["metadata"]["labels"], "spec": obj["spec"]}
 
 
-async def created_by(kube: Kube, wanted: dict[str, Any], manager: str, *, applied: bool) -> None:
-    """As another program makes the object: by a server-side apply, or by a plain request."""
-    ref = WHOLE.of(wanted)
+async def created_by(kube: Kube, desired: dict[str, Any], manager: str, *, applied: bool) -> None:
+    """Create the object as another program would: by server-side apply or by a plain request."""
+    ref = WHOLE.of(desired)
     parameters = {"fieldManager": manager}
     if applied:
-        call = Call("PATCH", ref.path, "apply", parameters, wanted, "application/apply-patch+yaml")
+        call = Call("PATCH", ref.path, "apply", parameters, desired, "application/apply-patch+yaml")
     else:
-        call = Call("POST", WHOLE.path(ref.namespace), "create", parameters, wanted)
+        call = Call("POST", WHOLE.path(ref.namespace), "create", parameters, desired)
     await kube.connection.fetch(call)
 
 
 @pytest.mark.parametrize("command", [["apply"], ["apply", "--server-side"], ["create"]])
-async def test_what_is_removed_from_the_file_of_kubectl_goes(
+async def test_fields_removed_from_a_file_that_kubectl_applied_are_removed(
     server: Server, kube: Kube, kubectl_path: Path, tmp_path: Path, command: list[str]
 ) -> None:
     await serve_postgresqls(kube)
     namespace = await new_namespace(kube)
     kubectl = Kubectl(kubectl_path, server.kubeconfig, tmp_path, namespace)
     file = tmp_path / "file.yaml"
-    former = manifest(namespace)
-    wanted = edited(former)
-    file.write_text(yaml.safe_dump(former))
+    previous = manifest(namespace)
+    desired = edited(previous)
+    file.write_text(yaml.safe_dump(previous))
     await asyncio.to_thread(kubectl, *command, "-f", str(file))
-    await patch_externally(kube, WHOLE.of(former), {"spec": {"users": {"guest": []}}})
+    await patch_externally(kube, WHOLE.of(previous), {"spec": {"users": {"guest": []}}})
 
-    predicted = await send(kube, wanted, dry_run=True)
-    before = await kube.get(WHOLE.of(former))
+    predicted = await send(kube, desired, dry_run=True)
+    before = await kube.get(WHOLE.of(previous))
     assert content(before)["spec"]["users"].keys() == {"app", "admin", "guest"}, "a dry run changes nothing"
-    after = await send(kube, wanted)
+    after = await send(kube, desired)
     assert after["spec"]["users"] == {"app": [], "guest": []}, "what a single edit added was in no file"
     del after["spec"]["users"]["guest"], predicted["spec"]["users"]["guest"]
-    assert content(after) == content(wanted)
+    assert content(after) == content(desired)
     assert content(predicted) == content(after)
-    again = await send(kube, wanted)
-    assert differences("postgresql", await kube.get(WHOLE.of(former)), again) == []
+    again = await send(kube, desired)
+    assert differences("postgresql", await kube.get(WHOLE.of(previous)), again) == []
 
-    if command == ["apply"]:  # kubectl learns from the annotation what to remove
-        added = {**wanted, "spec": {**wanted["spec"], "users": {"app": [], "new": ["superuser"]}}}
+    if command == ["apply"]:  # kubectl uses the annotation to find removed fields
+        added = {**desired, "spec": {**desired["spec"], "users": {"app": [], "new": ["superuser"]}}}
         await send(kube, added)
-        file.write_text(yaml.safe_dump(wanted))
+        file.write_text(yaml.safe_dump(desired))
         await asyncio.to_thread(kubectl, "apply", "-f", str(file))
-        assert (await kube.get(WHOLE.of(former)))["spec"]["users"].keys() == {"app", "guest"}
+        assert (await kube.get(WHOLE.of(previous)))["spec"]["users"].keys() == {"app", "guest"}
 
 
 @pytest.mark.parametrize(
@@ -112,44 +112,44 @@ async def test_what_is_removed_from_the_file_of_kubectl_goes(
 async def test_a_synchronized_object_is_changed_only_on_request(
     kube: Kube, manager: str, applied: bool, name: str
 ) -> None:
-    """Its source would bring back what an apply changes. A preview still shows what the new manifest brings."""
+    """Its source would revert an apply. A preview still shows the effects of the new manifest."""
     await serve_postgresqls(kube)
     namespace = await new_namespace(kube)
-    former = manifest(namespace)
-    former["metadata"]["annotations"] = {LAST_APPLIED: "{}"}
-    await created_by(kube, former, manager, applied=applied)
-    wanted = edited(as_written(former))
-    only_removed = {**wanted, "spec": {**wanted["spec"], "numberOfInstances": 2}}
+    previous = manifest(namespace)
+    previous["metadata"]["annotations"] = {LAST_APPLIED: "{}"}
+    await created_by(kube, previous, manager, applied=applied)
+    desired = edited(as_written(previous))
+    only_removed = {**desired, "spec": {**desired["spec"], "numberOfInstances": 2}}
     for dry_run in (True, False):
         with pytest.raises(PgherdError) as refusal:
             await send(kube, only_removed, dry_run=dry_run)
         assert f"is kept up to date by {name}" in str(refusal.value)
         assert "spec.users.admin: - " in str(refusal.value)
-    await send(kube, as_written(former))
+    await send(kube, as_written(previous))
 
-    predicted = await send(kube, wanted, force_conflicts=True, dry_run=True)
-    assert content(predicted) == content(wanted)
-    assert content(await kube.get(WHOLE.of(former))) == content(former)
-    assert content(await send(kube, wanted, force_conflicts=True)) == content(wanted)
+    predicted = await send(kube, desired, force_conflicts=True, dry_run=True)
+    assert content(predicted) == content(desired)
+    assert content(await kube.get(WHOLE.of(previous))) == content(previous)
+    assert content(await send(kube, desired, force_conflicts=True)) == content(desired)
 
 
 async def test_a_cluster_of_the_console_follows_its_file(kube: Kube) -> None:
-    """Its first manifest counts like a file that kubectl sent. A later edit in the console is kept."""
+    """The console's first manifest counts like a file that kubectl sent. A later edit in the console is kept."""
     await serve_postgresqls(kube)
-    former = manifest(await new_namespace(kube))
-    await kube.create(WHOLE, former, manager=CONSOLE)
-    await kube.patch(WHOLE.of(former), {"spec": {"users": {"guest": []}}})
-    after = await send(kube, edited(former))
+    previous = manifest(await new_namespace(kube))
+    await kube.create(WHOLE, previous, manager=CONSOLE)
+    await kube.patch(WHOLE.of(previous), {"spec": {"users": {"guest": []}}})
+    after = await send(kube, edited(previous))
     assert after["spec"]["users"] == {"app": [], "guest": []}
 
 
 async def test_a_version_that_was_seen_is_still_required_after_the_take_over(kube: Kube) -> None:
     await serve_postgresqls(kube)
-    former = manifest(await new_namespace(kube))
-    await created_by(kube, former, "kubectl-create", applied=False)
-    seen = (await kube.get(WHOLE.of(former)))["metadata"]["resourceVersion"]
-    wanted = edited(former)
-    wanted["metadata"]["resourceVersion"] = seen
-    assert (await send(kube, wanted))["spec"]["numberOfInstances"] == 3
+    previous = manifest(await new_namespace(kube))
+    await created_by(kube, previous, "kubectl-create", applied=False)
+    seen = (await kube.get(WHOLE.of(previous)))["metadata"]["resourceVersion"]
+    desired = edited(previous)
+    desired["metadata"]["resourceVersion"] = seen
+    assert (await send(kube, desired))["spec"]["numberOfInstances"] == 3
     with pytest.raises(PgherdError, match="changed meanwhile"):
-        await send(kube, wanted)
+        await send(kube, desired)

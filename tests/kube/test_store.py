@@ -1,4 +1,4 @@
-"""The store: newest wins, clusters find their objects, and only what matters is told."""
+"""The store: the newest version wins, objects are indexed by cluster, and only relevant changes are reported."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ STEPS = st.lists(
 
 
 @given(STEPS)
-def test_whatever_the_order_the_newest_stays_and_the_index_agrees(steps: list[tuple[str, int, str, str]]) -> None:
+def test_in_any_order_the_newest_stays_and_the_index_agrees(steps: list[tuple[str, int, str, str]]) -> None:
     store: Store[ConfigMap] = Store(CONFIG_MAPS, "cluster-name")
     newest: dict[str, tuple[int, str]] = {}
     for name, version, action, cluster in steps:
@@ -140,7 +140,7 @@ def test_everything_else_about_a_pod_matters(change: dict[str, Any]) -> None:
     assert told(PODS, {}, change)
 
 
-def test_the_heartbeat_is_cached_all_the_same() -> None:
+def test_the_heartbeat_is_still_cached() -> None:
     store: Store[ConfigMap] = Store(CONFIG_MAPS, "cluster-name")
     store.put(view(CONFIG_MAPS, 1, annotations=LEADER))
     store.put(view(CONFIG_MAPS, 2, annotations=LEADER | {"renewTime": "2"}))

@@ -29,6 +29,6 @@ SPEC = {
 async def test_defaults_of_the_server_are_no_changes(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     options = {"enable_readiness_probe": True, "enable_pod_antiaffinity": True}
-    wanted = desired_statefulset(context(manifest(metadata={"namespace": namespace, "uid": None}, **SPEC), options))
-    stored = await kube.apply(STATEFUL_SETS, wanted)
-    assert template_changes(fields(stored.spec.template), wanted["spec"]["template"], lazy=False) == ()
+    desired = desired_statefulset(context(manifest(metadata={"namespace": namespace, "uid": None}, **SPEC), options))
+    stored = await kube.apply(STATEFUL_SETS, desired)
+    assert template_changes(fields(stored.spec.template), desired["spec"]["template"], lazy=False) == ()

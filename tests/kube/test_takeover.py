@@ -57,7 +57,7 @@ REFERENCE = "postgres-operator"
 
 @dataclass
 class Adopted:
-    """A cluster that the reference made on a real server."""
+    """A cluster that the Zalando operator created, on a real server."""
 
     kube: Kube
     http: aiohttp.ClientSession
@@ -65,7 +65,7 @@ class Adopted:
     key: Key
     before: dict[str, Any] = field(default_factory=dict)
 
-    async def look(self) -> PlannedPass:
+    async def observe(self) -> PlannedPass:
         caches = Caches(self.config.kubernetes.cluster_name_label)
         for resource in CHILDREN:
             selection = Selection(self.key.namespace, f"{caches.label}={self.key.name}")
@@ -77,8 +77,8 @@ class Adopted:
         return await plan_pass(observed, self.config, Databases(), datetime.now(UTC))
 
     async def run(self) -> list[str]:
-        """One pass; what it did."""
-        ahead = await self.look()
+        """Run one pass and return its steps."""
+        ahead = await self.observe()
         assert not ahead.plan.faults, ahead.plan.faults
         outcome = await act(ahead.plan, Clients(self.kube, self.http), Target(), lambda step: None)
         assert not outcome.failed, {name: [str(one) for one in all_] for name, all_ in outcome.failed.items()}
@@ -106,7 +106,7 @@ async def as_reference(kube: Kube, manifest: dict[str, Any], manager: str = REFE
 
 
 async def merge(kube: Kube, resource: Resource[Any], where: tuple[str, str], body: Any) -> None:
-    """A patch by the reference."""
+    """Patch an object as the Zalando operator."""
     path = resource.at(*where).path
     kind = "application/merge-patch+json"
     await kube.connection.fetch(Call("PATCH", path, "patch", {"fieldManager": REFERENCE}, body, kind))
@@ -171,7 +171,7 @@ def moved(thing: Any, old: tuple[str, str], new: tuple[str, str]) -> Any:
 
 
 def pod_of(statefulset: dict[str, Any], ordinal: int) -> dict[str, Any]:
-    """As the StatefulSet controller makes it."""
+    """Return a pod as the StatefulSet controller creates it."""
     name = f"{statefulset['metadata']['name']}-{ordinal}"
     template = copy.deepcopy(statefulset["spec"]["template"])
     claim = {"name": "pgdata", "persistentVolumeClaim": {"claimName": f"pgdata-{name}"}}
@@ -206,14 +206,14 @@ async def test_nothing_but_an_adoption(kube: Kube, http: aiohttp.ClientSession, 
         for view in await kube.list(DEPLOYMENTS.whole(), Selection(adopted.key.namespace))
     }
     statefulset = await adopted.whole(STATEFUL_SETS, name)
-    ahead = await adopted.look()
+    ahead = await adopted.observe()
     adoption, *others = ahead.plan.effects
     assert isinstance(adoption, Adopt)
     assert [step.describe() for step in others] == [f"create {one}" for one in BEYOND[example]]
     assert not ahead.plan.blocked
     await adopted.run()
 
-    second = await adopted.look()
+    second = await adopted.observe()
     assert told(second) == []
     pods = await adopted.pods()
     untouched(adopted.before, pods)
@@ -227,23 +227,25 @@ async def test_nothing_but_an_adoption(kube: Kube, http: aiohttp.ClientSession, 
         assert view["spec"] == deployments[view["metadata"]["name"]]["spec"], "any change would replace pooler pods"
 
 
-async def test_an_adoption_that_was_cut_short_goes_on(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_an_interrupted_adoption_continues(kube: Kube, http: aiohttp.ClientSession) -> None:
     adopted = await cluster_of_the_reference(kube, http, "a")
-    (step,) = (await adopted.look()).plan.effects
+    (step,) = (await adopted.observe()).plan.effects
     assert isinstance(step, Adopt)
     await adopt(kube, replace(step, adoptions=step.adoptions[:3], pods=step.pods[:1]))
     last = step.adoptions[3].manifest
     await take_fields(kube, last)  # died between the two halves of one
-    (rest,) = (await adopted.look()).plan.effects
+    (rest,) = (await adopted.observe()).plan.effects
     assert isinstance(rest, Adopt)
     assert rest.pods == step.pods[1:]
     await adopted.run()
-    assert told(await adopted.look()) == []
+    assert told(await adopted.observe()) == []
     untouched(adopted.before, await adopted.pods())
     assert all(pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in (await adopted.pods()).values())
 
 
-async def test_what_needs_new_pods_is_flagged_before_it_is_written(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_a_change_that_needs_new_pods_is_flagged_before_it_is_written(
+    kube: Kube, http: aiohttp.ClientSession
+) -> None:
     """The reason outlives the overwritten template, whenever we die."""
     adopted = await cluster_of_the_reference(kube, http, "a", default_cpu_request="200m", pam_role_name="people")
     done = await adopted.run()
@@ -275,7 +277,7 @@ async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: ai
     await adopted.run()
     change = {"spec": {"logicalBackupSchedule": "7 7 * * *"}}
     await merge(kube, POSTGRESQLS, tuple(adopted.key), change)  # type: ignore[arg-type]
-    assert [step.describe() for step in (await adopted.look()).plan.effects] == [
+    assert [step.describe() for step in (await adopted.observe()).plan.effects] == [
         "apply CronJob/logical-backup-acid-shop"
     ]
     await adopted.run()
@@ -284,8 +286,9 @@ async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: ai
 
 
 async def test_pods_that_the_reference_recreated_meanwhile_stay(kube: Kube, http: aiohttp.ClientSession) -> None:
-    """There, back, and there again. The reference leaves our annotations in the template that it changes, and its new
-    pods have them, too: the digest of an earlier template.
+    """Migrate to pgherd, back, and to pgherd again.
+
+    The Zalando operator keeps our annotations when it changes the template, so its new pods carry an outdated digest.
     """
     adopted = await cluster_of_the_reference(kube, http, "a")
     await adopted.run()
@@ -294,10 +297,10 @@ async def test_pods_that_the_reference_recreated_meanwhile_stay(kube: Kube, http
     where = (adopted.key.namespace, "acid-demo")
     await merge(kube, STATEFUL_SETS, where, {"spec": spec})
     await merge(kube, POSTGRESQLS, where, {"spec": {"resources": {"requests": {"cpu": "300m"}}}})
-    (step,) = (await adopted.look()).plan.effects
+    (step,) = (await adopted.observe()).plan.effects
     assert isinstance(step, Adopt)
     await adopted.run()
-    assert told(await adopted.look()) == []
+    assert told(await adopted.observe()) == []
     template = (await adopted.whole(STATEFUL_SETS, "acid-demo"))["spec"]["template"]
     digest = template["metadata"]["annotations"][TEMPLATE_DIGEST]
     assert {pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in (await adopted.pods()).values()} == {digest}
@@ -361,25 +364,25 @@ ODD: dict[str, Any] = {
 async def test_an_odd_manifest_costs_no_pod(kube: Kube, http: aiohttp.ClientSession) -> None:
     adopted = await cluster_of_the_reference(kube, http, "a")
     await merge(kube, POSTGRESQLS, tuple(adopted.key), {"spec": ODD})  # type: ignore[arg-type]
-    ahead = await adopted.look()
+    ahead = await adopted.observe()
     assert ahead.context is not None
-    wanted = decoding.plain(desired_statefulset(ahead.context))
+    desired = decoding.plain(desired_statefulset(ahead.context))
     await kube.delete(STATEFUL_SETS.at(*adopted.key))
-    await as_reference(kube, wanted)
-    (step,) = (await adopted.look()).plan.effects
+    await as_reference(kube, desired)
+    (step,) = (await adopted.observe()).plan.effects
     assert isinstance(step, Adopt)
     await adopted.run()
-    assert told(await adopted.look()) == []
+    assert told(await adopted.observe()) == []
     untouched(adopted.before, await adopted.pods())
 
 
 async def test_with_the_rights_of_the_reference_alone(
     local: Server, local_kube: Kube, http: aiohttp.ClientSession
 ) -> None:
-    """It may make and delete disruption budgets, and change none (spec deployment 2.4)."""
+    """That role may create and delete disruption budgets, but not change them (spec deployment 2.4)."""
     adopted = await cluster_of_the_reference(local_kube, http, "a")
     resource = "poddisruptionbudgets.policy"
     local.faults.add("status", verb="patch", resource=resource, code=403, times=0, message="not granted")
     await adopted.run()
-    assert told(await adopted.look()) == []
+    assert told(await adopted.observe()) == []
     untouched(adopted.before, await adopted.pods())

@@ -92,7 +92,7 @@ def hurry(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(teams, "RETRY", 0.0)
 
 
-async def test_members_are_asked_for_once_and_doubted_until_the_second_look(api: TeamsApi, asker: Asker) -> None:
+async def test_members_are_fetched_once_and_unconfirmed_until_the_second_read(api: TeamsApi, asker: Asker) -> None:
     api.answers["acid"] = (200, '{"id": "acid", "member": ["ann", "bob"], "alias": [], "unknown": {"a": 1}}')
     doubt = "the Teams API has not confirmed the members of team acid yet"
     assert await asker.members() == ({"acid": ("ann", "bob")}, doubt)
@@ -100,7 +100,7 @@ async def test_members_are_asked_for_once_and_doubted_until_the_second_look(api:
     assert api.asked == ["/api/teams/acid"]
 
 
-async def test_two_looks_that_agree_are_believed_and_a_change_is_not(api: TeamsApi, asker: Asker, hurry: None) -> None:
+async def test_two_equal_reads_are_trusted_and_a_change_is_not(api: TeamsApi, asker: Asker, hurry: None) -> None:
     api.answers["acid"] = (200, '{"member": ["ann", "bob"]}')
     await asker.members()
     await asyncio.sleep(0.01)

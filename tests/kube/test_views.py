@@ -1,4 +1,4 @@
-"""From bytes to views: what servers really send, including what Go's JSON does to empty things."""
+"""Decoding real server responses into views, including Go's encodings of empty values."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_the_status_of_an_old_resource_may_be_a_bare_string() -> None:
     assert fields(view.spec) == {"teamId": "x"}
 
 
-def test_what_is_kept_does_not_keep_the_whole_answer() -> None:
+def test_a_view_does_not_keep_the_whole_response_in_memory() -> None:
     """A msgspec.Raw that was not copied holds on to the buffer of its page."""
     filler = "x" * 1_000_000
     body = encoded({"metadata": {"name": "a", "managedFields": []}, "filler": filler, "spec": {"template": {"a": 1}}})
@@ -88,7 +88,7 @@ def test_secret_values_are_text_inside_and_never_outside() -> None:
         msgspec.json.encode(view)
 
 
-def test_what_is_sent_is_plain_and_anything_else_is_refused() -> None:
+def test_only_plain_values_can_be_sent() -> None:
     assert json.dumps(decoding.plain({"a": (1, 2), "s": Secret("x")})) == '{"a": [1, 2], "s": "x"}'
     with pytest.raises(TypeError, match="object is not part of a manifest"):
         decoding.plain({"a": object()})
@@ -142,7 +142,7 @@ def test_a_version_of_another_history_reads_as_gone() -> None:
     assert type(api_errors.refusal("list pods", 504, encoded(status), {})) is Gone
 
 
-def test_what_stands_in_front_of_a_server_may_answer_anything() -> None:
+def test_a_proxy_in_front_of_the_server_may_answer_anything() -> None:
     error = api_errors.refusal("list pods", 502, b"<html>Bad gateway</html>" + b"x" * 1000, {})
     assert type(error) is Overloaded
     assert "<html>Bad gateway</html>" in str(error)

@@ -76,7 +76,7 @@ async def test_private_files(cluster: Cluster, tmp_path: Path) -> None:
     assert config["users"][0]["user"]["token"] not in repr(cluster.accounts)
 
 
-async def test_what_only_a_real_cluster_does_is_said(cluster: Cluster) -> None:
+async def test_features_of_real_clusters_only_are_reported(cluster: Cluster) -> None:
     async with aiohttp.ClientSession() as session:
         for path in ("/apis/autoscaling/v2/horizontalpodautoscalers", "/apis/metrics.k8s.io/v1beta1/pods"):
             async with session.get(cluster.base_url + path) as got:

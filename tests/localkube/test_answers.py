@@ -112,7 +112,7 @@ def test_answers(kube: KubeServer, namespace: str, crd: dict[str, str], scenario
     if os.environ.get("REWRITE_ANSWERS") and kube.name == "kubernetes":
         ANSWERS.mkdir(exist_ok=True)
         file.write_text(json.dumps(found, indent=1) + "\n")
-    wanted = json.loads(file.read_text())
-    assert [a["call"] for a in found] == [a["call"] for a in wanted], "the scenario changed: write its answers again"
-    for mine, real in zip(found, wanted, strict=True):
+    desired = json.loads(file.read_text())
+    assert [a["call"] for a in found] == [a["call"] for a in desired], "the scenario changed: write its answers again"
+    for mine, real in zip(found, desired, strict=True):
         assert mine == real, mine["call"]

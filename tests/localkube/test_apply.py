@@ -59,7 +59,7 @@ def put(live: Any, spec: Any, managers: Managers, who: Manager) -> tuple[Any, Ma
 
 
 def content(obj: Any, node: Node = NODE, path: Any = ()) -> Any:
-    """Leaves and their values. A list's order is no part of what these laws say."""
+    """Return the leaves and their values. These laws ignore the order of lists."""
     kids = children(node, obj)
     if kids is None:
         return {path: obj}
@@ -80,7 +80,7 @@ def test_applying_twice_is_applying_once(first: Any, second: Any) -> None:
 
 
 @given(SPECS, SPECS)
-def test_the_last_configuration_is_what_is_there(first: Any, second: Any) -> None:
+def test_the_last_configuration_determines_the_object(first: Any, second: Any) -> None:
     live, managers = put(EMPTY, first, {}, ONE)
     live, _ = put(live, second, managers, ONE)
     assert content(live) == content({"metadata": {}, "spec": second} if second else EMPTY)
@@ -129,7 +129,7 @@ def test_without_force_a_conflict_names_exactly_what_differs(mine: Any) -> None:
     assert {cause["field"] for cause in refused.value.details["causes"]} == differing
 
 
-def test_the_name_stays_when_the_last_annotation_goes() -> None:
+def test_the_name_stays_when_the_last_annotation_is_removed() -> None:
     node = Node({"type": "object", "properties": {"metadata": METADATA}}, custom=True)
     live = {"metadata": {"name": "p"}}
     done = apply(node, live, {"metadata": {"name": "p", "annotations": {"q": "r"}}}, {}, ONE, force=False)

@@ -26,7 +26,7 @@ def events(log: Path) -> list[tuple[str, ...]]:
     return found
 
 
-async def test_who_asked_for_what(tmp_path: Path) -> None:
+async def test_requests_are_logged_with_their_user(tmp_path: Path) -> None:
     log = tmp_path / "audit.log"
     done = "ResponseComplete"
     async with Cluster(tmp_path, audit=log) as cluster:
@@ -43,7 +43,7 @@ async def test_who_asked_for_what(tmp_path: Path) -> None:
             selection = "fieldSelector=status.phase!%3DFailed,metadata.name%3D"
             (await session.get(f"{PODS}?{selection}one")).release()
             (await session.get(f"{PODS}?{selection}%3Dtwo")).release()
-            # Told while it goes on.
+            # The request is logged while it is still running.
             async with session.get(f"{PODS}?watch=true&timeoutSeconds=60"):
                 assert events(log)[-1][-2:] == ("ResponseStarted", "200")
         await cluster.restart()
@@ -63,7 +63,7 @@ async def test_who_asked_for_what(tmp_path: Path) -> None:
     assert (user, "watch", "", "pods", "", done, "0") in events(log), "the client went"
 
 
-async def test_a_fault_is_told_as_the_client_saw_it(tmp_path: Path) -> None:
+async def test_a_fault_is_logged_as_the_client_saw_it(tmp_path: Path) -> None:
     log = tmp_path / "audit.log"
     async with Cluster(tmp_path, audit=log) as cluster:
         cluster.faults.add("status", verb="list", resource="pods", code=403)

@@ -26,7 +26,7 @@ def patch(kube: KubeServer, namespace: str, text: str, kind: str) -> tuple[int, 
 
 
 @pytest.mark.parametrize("text", [YAML, JSON], ids=["yaml", "json"])
-def test_what_is_applied_is_yaml_or_json(kube: KubeServer, namespace: str, text: str) -> None:
+def test_an_apply_accepts_yaml_or_json(kube: KubeServer, namespace: str, text: str) -> None:
     code, made = patch(kube, namespace, text, APPLY)
     assert (code, made["data"]) == (201, {"a": "x"})
 
@@ -34,7 +34,7 @@ def test_what_is_applied_is_yaml_or_json(kube: KubeServer, namespace: str, text:
 @pytest.mark.parametrize(
     ("text", "kind"), [("data: [", APPLY), ('{"data": ', APPLY), (YAML, MERGE)], ids=["yaml", "json", "kind"]
 )
-def test_what_cannot_be_read_is_refused(kube: KubeServer, namespace: str, text: str, kind: str) -> None:
+def test_an_unreadable_body_is_refused(kube: KubeServer, namespace: str, text: str, kind: str) -> None:
     assert patch(kube, namespace, YAML, APPLY)[0] == 201
     code, refusal = patch(kube, namespace, text, kind)
     assert (code, refusal["reason"]) == (400, "BadRequest")

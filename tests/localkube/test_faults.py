@@ -1,4 +1,4 @@
-"""The misbehaviour that tests can ask for, and that it is exactly what was asked."""
+"""The faults that tests can inject behave exactly as requested."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ async def test_restart_with_an_older_history(cluster: Cluster, client: Client) -
     assert (code, body["reason"]) == (504, "Timeout")
 
 
-async def test_the_endpoint_is_there_only_when_asked_for(cluster: Cluster, client: Client, tmp_path: Path) -> None:
+async def test_the_endpoint_exists_only_if_enabled(cluster: Cluster, client: Client, tmp_path: Path) -> None:
     rule = {"action": "status", "verb": "get", "code": 500}
     assert (await client.call("POST", "/faults", rule))[0] == 200
     assert (await client.call("GET", f"{MAPS}/a"))[0] == 500

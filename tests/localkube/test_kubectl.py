@@ -46,7 +46,7 @@ def test_apply_three_ways(kubectl: Kubectl) -> None:
 
 
 def test_apply_a_list(kubectl: Kubectl) -> None:
-    """As ``kubectl get -o yaml`` prints several objects."""
+    """``kubectl get -o yaml`` prints several objects in this form."""
     items = [{**STATEFUL_SET, "metadata": {"name": name}} for name in ("one", "two")]
     text = yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items})
     assert kubectl("apply", "-f", "-", stdin=text).count("created") == 2
@@ -81,7 +81,7 @@ def test_looking_around(kubectl: Kubectl, namespace: str) -> None:
     head = "NAME READY STATUS RESTARTS AGE IP NODE NOMINATED NODE READINESS GATES"
     assert " ".join(wide.split("\n")[0].split()) == head
     assert wide.split("\n")[1].split()[:4] == ["p", "0/1", "Pending", "0"]
-    # Not "all": that asks for kinds of others, too, which may go between the two requests.
+    # "all" would include other tests' kinds, which may be deleted between the two requests.
     assert "statefulset.apps/web" in kubectl("get", "statefulsets,pods,services")
     described = kubectl("describe", "sts", "web")
     assert "Replicas:           2 desired | 0 total" in described
@@ -152,12 +152,12 @@ def test_create_sends_protobuf(kubectl: Kubectl) -> None:
         "spec": {"schedule": "30 00 * * *", "jobTemplate": {"metadata": {"annotations": {"b": "c"}}, "spec": job}},
     }
     kubectl("apply", "-f", "-", stdin=yaml.safe_dump(cron_job))
-    wanted = json.loads(kubectl("get", "cronjob", "nightly", "-o", "json"))["spec"]["jobTemplate"]["spec"]
+    desired = json.loads(kubectl("get", "cronjob", "nightly", "-o", "json"))["spec"]["jobTemplate"]["spec"]
     assert "created" in kubectl("create", "job", "now", "--from=cronjob/nightly")
     made = json.loads(kubectl("get", "job", "now", "-o", "json"))
     assert made["metadata"]["annotations"] == {"b": "c", "cronjob.kubernetes.io/instantiate": "manual"}
     assert made["metadata"]["ownerReferences"][0]["name"] == "nightly"
-    assert made["spec"]["template"]["spec"] == wanted["template"]["spec"]
+    assert made["spec"]["template"]["spec"] == desired["template"]["spec"]
     assert made["spec"]["template"]["metadata"]["labels"]["a"] == ""
     assert (made["spec"]["backoffLimit"], made["spec"]["ttlSecondsAfterFinished"]) == (0, 0)
 

@@ -1,4 +1,4 @@
-"""A write that changes nothing moves no version, also when it comes later and leaves out what defaults fill in."""
+"""A write without changes keeps the resource version, even if it comes later and omits defaulted fields."""
 
 from __future__ import annotations
 

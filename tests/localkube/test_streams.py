@@ -141,7 +141,7 @@ async def test_exec(kubectl: Kubectl, machine: Machine) -> None:
 
 
 async def test_a_command_runs_on_without_its_client(cluster: Cluster, kubectl: Kubectl, machine: Machine) -> None:
-    """As in Kubernetes; only its input ends."""
+    """As in Kubernetes, only its input ends."""
     running = asyncio.ensure_future(kubectl("exec", "p", "-c", "main", "--", "sh", "-c", "echo $$; exec sleep 1000"))
     while not machine.killed:  # noqa: ASYNC110 - another program's progress
         await asyncio.sleep(0.02)

@@ -41,7 +41,7 @@ def listed(kube: KubeServer, path: str) -> str:
     return str(kube.call("GET", path).body["metadata"]["resourceVersion"])
 
 
-def test_from_a_revision_every_change_is_told_in_order(kube: KubeServer, path: str) -> None:
+def test_from_a_revision_every_change_is_sent_in_order(kube: KubeServer, path: str) -> None:
     put(kube, path, "before")
     revision = listed(kube, path)
     put(kube, path, "a", k="1")
@@ -58,7 +58,7 @@ def test_from_a_revision_every_change_is_told_in_order(kube: KubeServer, path: s
 
 
 @pytest.mark.parametrize("revision", ["", "&resourceVersion=0"])
-def test_without_a_revision_what_exists_comes_first(kube: KubeServer, path: str, revision: str) -> None:
+def test_without_a_revision_existing_objects_come_first(kube: KubeServer, path: str, revision: str) -> None:
     put(kube, path, "a")
     put(kube, path, "b")
     events = told(kube.watch(f"{path}?watch=true{revision}&timeoutSeconds=1"))
@@ -124,8 +124,8 @@ def test_a_deleted_crd_takes_its_objects_along(kube: KubeServer, namespace: str,
     assert next(e for e in events if e["type"] == "DELETED")["object"]["metadata"]["name"] == "w"
 
 
-async def test_a_bookmark_is_not_later_than_what_was_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A change that comes while events are sent is told to whoever goes on from the bookmark."""
+async def test_a_bookmark_is_not_later_than_the_sent_events(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A client that resumes from the bookmark gets a change that arrived while events were being sent."""
     monkeypatch.setattr(watch_stream, "BOOKMARK_SECONDS", 0.0)
     store = Store(tmp_path / "objects")
 

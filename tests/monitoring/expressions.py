@@ -16,7 +16,7 @@ from api.scripts import ROOT
 RULES = ROOT / "charts/pgherd/monitoring/alerts.yaml"
 DASHBOARDS = sorted((ROOT / "charts/pgherd/monitoring/dashboards").glob("*.json"))
 
-# A name of a series has an underscore and is no function; what an alert says of itself is `ALERTS`.
+# A series name has an underscore and is not a function. `ALERTS` is the series of the alerts themselves.
 _SERIES = re.compile(r"\b([a-z]+_[a-z0-9_]+|ALERTS)\b(?!\s*\()(?:\{([^}]*)\})?")
 _MATCHER = re.compile(r'(\w+)\s*(=~|=|!=|!~)\s*"([^"]*)"')
 _GROUPED = re.compile(r"\b(?:by|on|ignoring|without) \(([\w, ]*)\)")
@@ -24,9 +24,11 @@ _NAMED = re.compile(r"(?:\$labels\.|\{\{)(\w+)")
 
 
 @dataclass(frozen=True)
-class Wanted:
-    """``series``: name → label → words that its values are compared with. ``labels``: those that results are grouped by
-    or named after."""
+class Required:
+    """The series and labels that expressions need.
+
+    ``series`` maps name → label → compared values. ``labels`` holds those used for grouping or in legends.
+    """
 
     series: dict[str, dict[str, set[str]]] = field(default_factory=dict)
     labels: set[str] = field(default_factory=set)
@@ -51,7 +53,7 @@ def dashboards() -> Iterator[dict[str, Any]]:
 
 
 def expressions() -> Iterator[tuple[str, str]]:
-    """All expressions with what is written beside them."""
+    """Return all expressions with their accompanying texts."""
     for alert in alerts().values():
         yield alert["expr"], alert["annotations"]["summary"]
     for page in dashboards():
@@ -63,8 +65,8 @@ def expressions() -> Iterator[tuple[str, str]]:
                 yield series, f"{{{{{label}}}}}"
 
 
-def wanted() -> Wanted:
-    found = Wanted()
+def required() -> Required:
+    found = Required()
     for expression, legend in expressions():
         found.add(expression, legend)
     return found

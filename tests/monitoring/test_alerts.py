@@ -77,8 +77,10 @@ HEALTHY: Series = {
 
 @dataclass(frozen=True)
 class Firing:
-    """Series that differ from :data:`HEALTHY`, and what is said of them after some ``minutes``, and not a minute after
-    the beginning. ``labels``: those of the alert beside the cluster's."""
+    """Series that differ from :data:`HEALTHY`, and the alert that fires after ``minutes`` but not after one minute.
+
+    ``labels`` holds the alert's labels other than the cluster's.
+    """
 
     alert: str
     series: Series
@@ -261,7 +263,7 @@ def test_every_alert_is_for_people() -> None:
 
 
 def test_runbooks_name_commands_that_exist() -> None:
-    """A person who was woken types what stands there."""
+    """An on-call engineer types these commands as they are."""
     commands = get_command(app).commands  # type: ignore[attr-defined]
     for page in RUNBOOKS.glob("*.md"):
         for verb, words in re.findall(r"(?:`|\$ )pgherd ([a-z]+)([^`\n]*)", page.read_text()):
@@ -270,7 +272,7 @@ def test_runbooks_name_commands_that_exist() -> None:
 
 
 def test_alerts(tmp_path: Path) -> None:
-    """One run of promtool for all cases."""
+    """All cases share one run of promtool."""
     promtool = prometheus("promtool")
     tests = [*(_firing(name, case) for name, case in FIRING.items()), *(_quiet(*one) for one in QUIET.items())]
     (tmp_path / "tests.yaml").write_text(yaml.safe_dump({"rule_files": [str(RULES)], "tests": tests}))

@@ -21,7 +21,7 @@ OF_PROMETHEUS = {"step", "titleFormat", "textFormat"}
 
 
 def test_grafana_knows_every_key() -> None:
-    """Its types drop what they do not know, and keep the rest as it is."""
+    """The SDK's types drop unknown fields and keep the rest unchanged."""
     register_default_plugins()
     for page in dashboards():
         read = json.loads(JSONEncoder().encode(Dashboard.from_json(page)))
@@ -50,7 +50,7 @@ def test_prometheus_reads_every_expression(tmp_path: Path) -> None:
 
 
 def test_no_number_is_red_only_because_it_is_large() -> None:
-    """Where a panel names no thresholds, Grafana paints everything from 80 on red."""
+    """If a panel has no thresholds, Grafana shows all values from 80 in red."""
     numbers = [panel for page in dashboards() for panel in page["panels"] if panel["type"] == "stat"]
     assert [panel["title"] for panel in numbers if "thresholds" not in panel["fieldConfig"]["defaults"]] == []
 

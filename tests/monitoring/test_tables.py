@@ -1,4 +1,4 @@
-"""Tables of the dashboards as Grafana's own library makes them: one row for each cluster, whatever a query lacks."""
+"""Dashboard tables built by Grafana's own library: one row for each cluster, even if a query has no result."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_an_alert_names_what_it_is_about() -> None:
 
 
 def test_an_alert_without_a_cluster_leaves_that_cell_empty() -> None:
-    """And does not say there what the whole table says when it is empty."""
+    """An empty cell must not show the text for an empty table."""
     labels = {"severity": ["critical"], "alertname": ["PgherdDoesNotWork"], "namespace": ["herd"]}
     made = table("Firing alerts", {"A": {**labels, "postgresql": [""]}})
     assert made["texts"] == [["critical", "PgherdDoesNotWork", "herd", ""]]

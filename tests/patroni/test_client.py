@@ -47,9 +47,9 @@ async def settled(
     async with asyncio.timeout(SECONDS):
         while True:
             view = await client.view()
-            well = view.leader is not None and len(view.members) == 2 and all(m.is_healthy for m in view.members)
+            healthy = view.leader is not None and len(view.members) == 2 and all(m.is_healthy for m in view.members)
             replicas = [m for m in view.members if not m.is_leader]
-            if well and all(m.state == "streaming" and m.lag == 0 for m in replicas) and condition(view):
+            if healthy and all(m.state == "streaming" and m.lag == 0 for m in replicas) and condition(view):
                 return view
             await asyncio.sleep(0.2)
 
@@ -63,7 +63,7 @@ async def eventually(condition: Callable[[], Awaitable[bool]]) -> None:
 
 
 @pytest.mark.cluster
-async def test_what_a_cluster_says(
+async def test_the_state_of_a_cluster(
     clients: dict[str, PatroniClient], members: tuple[PatroniMember, PatroniMember]
 ) -> None:
     view = await settled(clients["demo-0"])
@@ -97,12 +97,12 @@ async def test_configuration_is_merged_and_keys_removed(clients: dict[str, Patro
     async def seen() -> bool:
         return not (await client.config()).get("slots")
 
-    # On Kubernetes Patroni answers from its watch, a moment behind its own writes.
+    # On Kubernetes, Patroni answers from its watch, which lags slightly behind its own writes.
     await eventually(seen)
 
 
 @pytest.mark.cluster
-async def test_refusals_carry_patronis_words(clients: dict[str, PatroniClient]) -> None:
+async def test_refusals_carry_patronis_message(clients: dict[str, PatroniClient]) -> None:
     view = await settled(clients["demo-0"])
     assert view.leader is not None
     leader, replica = view.leader.name, next(m.name for m in view.members if not m.is_leader)
@@ -138,7 +138,7 @@ async def test_switchover_to_the_candidate_that_was_chosen(clients: dict[str, Pa
 
 @pytest.mark.cluster
 async def test_no_failover_once_a_leader_takes_writes(clients: dict[str, PatroniClient]) -> None:
-    """Nobody led when the step was planned; Patroni itself would obey, and lose what the chosen member lacks."""
+    """There was no leader when the step was planned. Patroni would obey and lose the rows that the candidate lacks."""
     view = await settled(clients["demo-0"])
     assert view.leader is not None
     leader, replica = view.leader, next(m.name for m in view.members if not m.is_leader)
@@ -217,7 +217,7 @@ async def test_reload_is_accepted(clients: dict[str, PatroniClient]) -> None:
     assert "reload" in (await clients["demo-0"].reload()).lower()
 
 
-async def test_nobody_answers() -> None:
+async def test_an_unreachable_member() -> None:
     async with aiohttp.ClientSession() as session:
         client = PatroniClient(session, "127.0.0.1", port=free_port("127.0.0.1"))
         with pytest.raises(Unreachable, match="GET /cluster"):
@@ -246,7 +246,7 @@ async def test_no_answer_in_time_is_unreachable() -> None:
 
 
 @pytest.mark.parametrize("body", [b"[]", b"<html>", b""])
-async def test_what_is_no_patroni_is_an_error(body: bytes) -> None:
+async def test_a_server_that_is_not_patroni_is_an_error(body: bytes) -> None:
     async def stranger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s" % (len(body), body))

@@ -92,8 +92,8 @@ def _assert_pod_may_go(world: World, step: RecreatePod, *, answers: bool) -> Non
         assert answers, "a healthy copy is given up blind"
         assert all(instance.is_healthy and instance.member.lag == 0 for instance in others if instance.member)
         assert all(instance.member is not None for instance in others)
-        wanted = replica_count(world.context)
-        assert len(observed.instances) >= wanted, "a healthy copy is given up while members are missing"
+        desired = replica_count(world.context)
+        assert len(observed.instances) >= desired, "a healthy copy is given up while members are missing"
     assert not (target.is_leader and others), "the leader is taken from its followers"
     statefulset = observed.statefulset
     assert statefulset is not None

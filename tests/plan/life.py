@@ -1,7 +1,7 @@
-"""The life of one cluster in the world of the forecast: with a person, an operator that may see nothing, and bad luck.
+"""One cluster's life in the forecast's simulation, with a user, an operator that may be blind, and faults.
 
-The world is the product's own (:mod:`pgherd.forecast`), so what is proved here of plans is proved of the model, too.
-The real ones are met in ``tests/crash`` (API server) and ``tests/e2e`` (Patroni, PostgreSQL).
+The simulation is the product's own (:mod:`pgherd.forecast`), so these tests cover it too. ``tests/crash`` uses a real
+API server, and ``tests/e2e`` real Patroni and PostgreSQL.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ class Life:
     @classmethod
     def begin(cls, options: Mapping[str, Any] | None = None, **spec: Any) -> Life:
         """A resource that has not been reconciled yet."""
-        wanted = {"numberOfInstances": 2, **spec}
-        observed = make_cluster([], spec=wanted, without="everything").observed
-        resource = parse_postgresql(manifest(**wanted))
-        return cls(World(observed, resource, configuration(**(options or {})), NOW), wanted)
+        desired = {"numberOfInstances": 2, **spec}
+        observed = make_cluster([], spec=desired, without="everything").observed
+        resource = parse_postgresql(manifest(**desired))
+        return cls(World(observed, resource, configuration(**(options or {})), NOW), desired)
 
-    # --- what a person does
+    # --- actions of a user
 
     def change(self, **spec: Any) -> None:
         self.spec |= spec
@@ -69,14 +69,14 @@ class Life:
         )
 
     def delete(self) -> None:
-        metadata = msgspec.structs.replace(self.resource.metadata, deletion_timestamp=self.world.moment)
+        metadata = msgspec.structs.replace(self.resource.metadata, deletion_timestamp=self.world.timestamp)
         self._write(metadata=metadata)
 
-    # --- what the operator sees and does
+    # --- observations and actions of the operator
 
     @property
-    def wanted(self) -> int:
-        """The number of members that a person wants now."""
+    def desired(self) -> int:
+        """The desired number of members."""
         return 0 if self.spec.get("hibernated") else int(self.spec["numberOfInstances"])
 
     @property
@@ -88,11 +88,11 @@ class Life:
     def status(self) -> dict[str, Any]:
         return cast(dict[str, Any], msgspec.json.decode(self.resource.status))
 
-    def look(self) -> Observed:
+    def observe(self) -> Observed:
         """Return the current observation."""
         observed = self.world.observed
         leader, runs = observed.leader, any(instance.running for instance in observed.instances)
-        if not self.wanted:
+        if not self.desired:
             observed = replace(observed, catalogs=NOT_ASKED)
         elif leader is None or not leader.is_healthy or not self.answers:
             observed = replace(observed, catalogs=Unknown("no member leads"))
@@ -103,15 +103,15 @@ class Life:
         return replace(observed, instances=silent, patroni=Unknown(reason))
 
     def plan(self) -> Plan:
-        observed = self.look()
+        observed = self.observe()
         if self.resource.metadata.deleting:
             return plan_tear_down(observed, self.world.config, self.world.now).plan
         return plan_cluster(replace(self.world, observed=observed).cluster)
 
     def reconcile(self) -> Plan:
-        """One pass: plan, act, status. Returns the plan. The next one comes a little later."""
+        """Run one pass, advance the clock, and return the plan."""
         self.world.now += BETWEEN_PASSES
-        seen, plan, deleting = self.look(), self.plan(), self.resource.metadata.deleting
+        seen, plan, deleting = self.observe(), self.plan(), self.resource.metadata.deleting
         assert_plan_allowed(self.world, plan, deleting=deleting)
         for step in plan.effects:
             assert_allowed(self.world, seen, step, deleting=deleting)
@@ -123,11 +123,11 @@ class Life:
 
     def derive(self, plan: Plan) -> dict[str, Any]:
         """The status after this plan."""
-        observed = self.look()
+        observed = self.observe()
         account = StatusFacts(observed, plan, replica_count(self.world.context), previous=self.status)
         return derive_status(account, self.world.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
 
-    # --- what happens without both
+    # --- external events
 
     def transition(self, happening: Callable[[World], None]) -> bool:
         """True if anything happened. A pod with a missing image does not start, and no leader is removed."""
@@ -189,7 +189,7 @@ class Life:
             f"{'terminating' if instance.terminating else 'running' if instance.running else instance.trouble or '-'}"
             for instance in self.world.observed.instances
         ]
-        return f"{self.wanted} wanted, {'; '.join(members)}"
+        return f"{self.desired} wanted, {'; '.join(members)}"
 
     # --- helpers
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from pgherd.desired.advice.advice import advice
 from pgherd.plan.steps import Apply, PatchObject
-from plan.worlds import FORMER, LEADER, REPLICA, TERMINATING, One, lines, make_cluster, plan
+from plan.worlds import LEADER, PREVIOUS, REPLICA, TERMINATING, One, lines, make_cluster, plan
 
 
 def patches(*members: One, **around: Any) -> dict[str, dict[str, str | None]]:
@@ -37,7 +37,7 @@ def test_a_pod_on_its_way_out_is_left_alone() -> None:
     assert patches(LEADER.but(annotations={"a": "1", "b": "2"}), TERMINATING, **NEW) == {}
 
 
-def test_removed_keys_go_before_the_statefulset_forgets_them() -> None:
+def test_removed_keys_are_deleted_before_the_statefulset_forgets_them() -> None:
     around: dict[str, Any] = {"spec": {}, "was": {"podAnnotations": {"a": "1"}}}
     made = plan([LEADER.but(annotations={"a": "1", **THEIRS}), REPLICA], **around)
     assert lines(made) == [
@@ -61,11 +61,11 @@ def test_pods_of_another_operator_get_the_digest_once_the_statefulset_is_ours() 
 
 
 def test_a_digest_is_never_changed() -> None:
-    """It says from which template the pod was made."""
-    assert patches(LEADER.but(template=FORMER), REPLICA) == {}
+    """The annotation identifies the template that the pod was created from."""
+    assert patches(LEADER.but(template=PREVIOUS), REPLICA) == {}
 
 
-def test_what_patroni_and_the_operator_keep_there_is_not_given_by_people() -> None:
+def test_annotations_of_patroni_and_the_operator_cannot_be_set_by_users() -> None:
     """A pod that is made with the flag would be recreated forever; a status written over cuts replicas off."""
     made = plan([LEADER.but(annotations=THEIRS)], spec={"podAnnotations": {**HOSTILE, "a": "1"}}, was={})
     [written] = [step for step in made.steps if isinstance(step, Apply)]

@@ -31,7 +31,7 @@ def told(*members: One, patroni: str = SILENT, **around: Any) -> list[str]:
     return [str(one) for one in section.blocked if one.alarm]
 
 
-def test_what_to_do_is_said_after_three_minutes() -> None:
+def test_a_hint_is_given_after_three_minutes() -> None:
     assert told(MUTE) == [
         "the first start is held back: Patroni in acid-demo-0 runs, does not answer, and has written no object in "
         "Kubernetes. Most often its ServiceAccount postgres-pod lacks permissions: the role in RoleBinding "
@@ -57,7 +57,7 @@ def test_a_start_that_may_still_come_about_is_awaited(young: One) -> None:
 
 @pytest.mark.parametrize("kind", ["ConfigMap", "Endpoints"])
 @pytest.mark.parametrize("part", ["config", "leader"])
-def test_whoever_wrote_an_object_has_the_rights(kind: str, part: str) -> None:
+def test_a_member_that_wrote_an_object_has_the_permissions(kind: str, part: str) -> None:
     assert told(MUTE, extra=[state(kind, part)]) == []
 
 
@@ -70,16 +70,16 @@ def test_patroni_that_answers_or_keeps_its_state_elsewhere_is_not_meant() -> Non
 def test_it_is_a_condition_that_does_not_change_by_itself() -> None:
     seen = make_cluster([MUTE], patroni=SILENT)
     late = make_cluster([MUTE.but(started="2026-03-02T09:00:00Z")], patroni=SILENT)
-    former: dict[str, Any] = {"PostgresClusterStatus": "Creating", "observedGeneration": 1}
+    previous: dict[str, Any] = {"PostgresClusterStatus": "Creating", "observedGeneration": 1}
     statuses = []
     for one in (seen, late):
         made = plan([MUTE], patroni=SILENT)
-        former = derive_status(StatusFacts(one.observed, made, replica_count(one.context), previous=former), "now")
-        statuses.append(former)
+        previous = derive_status(StatusFacts(one.observed, made, replica_count(one.context), previous=previous), "now")
+        statuses.append(previous)
     assert same(*statuses)
-    assert former["PostgresClusterStatus"] == "Creating"
-    assert failure_reason(former["PostgresClusterStatus"]) == "Create"
-    (progressing,) = [one for one in former["conditions"] if one["type"] == "Progressing"]
+    assert previous["PostgresClusterStatus"] == "Creating"
+    assert failure_reason(previous["PostgresClusterStatus"]) == "Create"
+    (progressing,) = [one for one in previous["conditions"] if one["type"] == "Progressing"]
     assert (progressing["status"], progressing["reason"]) == ("True", "Blocked")
     assert "ServiceAccount postgres-pod lacks permissions" in progressing["message"]
 

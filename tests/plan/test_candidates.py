@@ -42,7 +42,7 @@ def chosen(*others: Member, dynamic: Mapping[str, Any] | Unknown = DYNAMIC, avoi
     ],
     ids=str,
 )
-def test_who_may_not(change: dict[str, Any], why: str) -> None:
+def test_ineligible_members(change: dict[str, Any], why: str) -> None:
     found = choose_candidate(PatroniCluster(members=(LEADER, replace(REPLICA, **change)), dynamic=DYNAMIC))
     assert isinstance(found, NoCandidate)
     assert found.objections["db-1"].startswith(why)
@@ -61,7 +61,7 @@ def test_smallest_lag_then_lowest_ordinal_as_a_number() -> None:
     assert chosen(ten, replace(two, lag=1)) == "db-10"
 
 
-def test_who_goes_away_is_not_taken() -> None:
+def test_a_departing_member_is_not_chosen() -> None:
     assert chosen(REPLICA, SYNC, avoid={"db-2": "is unhealthy"}) == "db-1"
     assert "db-1: is about to go away" in chosen(REPLICA, avoid={"db-1": "is about to go away"})
 

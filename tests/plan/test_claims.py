@@ -67,7 +67,7 @@ def test_only_in_the_mode_for_it(mode: str) -> None:
 
 
 def growing(size: str, *live: str, used: int = 83, real: int | None = None, limit: str = "20Gi") -> list[str]:
-    """With ``maxSize``. The replica has used so much of its volume, whose file system has ``real`` MiB."""
+    """Return a cluster with ``maxSize``. The replica's file system has ``real`` MiB and the given usage."""
     mebibytes = int(live[1].removesuffix("Gi")) * 1000 if real is None else real
     replica = REPLICA.but(tags={"volume": {"size": mebibytes, "used": used}})
     extra = [claim(f"pgdata-acid-demo-{ordinal}", one) for ordinal, one in enumerate(live)]

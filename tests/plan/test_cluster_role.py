@@ -35,7 +35,7 @@ def planned(members: list[One], source: SourceServer | Unknown, **around: Any) -
         (Unknown("no route"), "acid-source still sends WAL and may still accept writes (no route)"),
     ],
 )
-def test_a_standby_whose_source_goes_on_stays_one(source: SourceServer | Unknown, told: str) -> None:
+def test_a_standby_whose_source_still_runs_stays_a_standby(source: SourceServer | Unknown, told: str) -> None:
     (held,) = planned([STANDBY_LEADER], source, spec={}, was=STANDBY, dynamic=FOLLOWS)
     assert held.startswith(f"the promotion is held back: {told}")
 
@@ -58,7 +58,7 @@ def test_a_standby_that_does_not_answer_in_time_is_not_promoted() -> None:
     assert held == "the promotion is held back: acid-demo-0 does not say whether acid-source still sends WAL"
 
 
-def test_what_a_person_made_a_standby_stays_one() -> None:
+def test_a_manually_demoted_cluster_stays_a_standby() -> None:
     """It was set by hand or by variables: no manifest had the section."""
     assert planned([STANDBY_LEADER], FOLLOWER, dynamic=FOLLOWS) == []
 

@@ -24,7 +24,7 @@ FOLLOWS = {
 
 
 @pytest.mark.parametrize("failed", [concern.name for concern in CONCERNS])
-def test_what_is_left_out_with_a_concern(failed: str) -> None:
+def test_steps_that_are_omitted_with_a_concern(failed: str) -> None:
     """A refused annotation of a service stops neither scaling nor restarts, and nothing keeps a leader on its node."""
     left_out = {failed}
     for concern in CONCERNS:

@@ -39,7 +39,7 @@ def undergone(options: dict[str, Any], spec: dict[str, Any] | None = None, had: 
         ({"default_cpu_request": "200m"}, {"resources": {"requests": {"cpu": "300m"}}}, Disruption.NOTHING),
     ],
 )
-def test_what_a_cluster_undergoes(options: dict[str, Any], spec: dict[str, Any], undergoes: Disruption) -> None:
+def test_effects_on_a_cluster(options: dict[str, Any], spec: dict[str, Any], undergoes: Disruption) -> None:
     found = undergone(_typed(options), spec)
     assert found.undergoes is undergoes, found
     assert bool(found.faults) is (undergoes is Disruption.REFUSED)
@@ -57,7 +57,7 @@ def test_changes_name_places_and_no_values() -> None:
     assert found.changes == ("StatefulSet/acid-demo: spec.template.spec.containers.postgres.image",)
 
 
-def test_a_child_that_comes_or_goes_is_said() -> None:
+def test_an_added_or_removed_child_is_reported() -> None:
     prefix = {"logical_backup_job_prefix": "dump-"}
     found = undergone(prefix, {"enableLogicalBackup": True})
     assert found.undergoes is Disruption.OBJECTS
@@ -83,7 +83,7 @@ def test_a_cluster_that_was_taken_over_is_not_touched_by_the_option_of_restricte
 def test_secrets_with_other_names_keep_their_passwords() -> None:
     found = undergone({"secret_name_template": "{cluster}.{username}.login"})
     assert found.undergoes is Disruption.ROLLING_UPDATE
-    former = "postgres.acid-demo.credentials.postgresql.acid.zalan.do"
-    assert f"Secret/acid-demo.postgres.login: replaces {former}, which stays" in found.changes
+    previous = "postgres.acid-demo.credentials.postgresql.acid.zalan.do"
+    assert f"Secret/acid-demo.postgres.login: replaces {previous}, which stays" in found.changes
     assert not [change for change in found.changes if change.endswith((": new", ": removed"))]
     assert found.notes == (RENAMED,)

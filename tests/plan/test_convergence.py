@@ -1,4 +1,4 @@
-"""From any start, through any order of events, every plan carried out: the wanted state, then silence."""
+"""From any start and any order of events, the plans reach the desired state and then stay empty."""
 
 from __future__ import annotations
 
@@ -41,10 +41,10 @@ FAST = settings(
 LAST: dict[str, Any] = {"resources": {"requests": {"cpu": "3"}}, "volume": {"size": "9Gi"}, "dockerImage": IMAGE}
 
 
-def assert_as_wanted(life: Life) -> None:
-    """All that was asked for is there, and says so."""
-    observed, wanted = life.world.observed, life.wanted
-    assert [instance.ordinal for instance in observed.instances] == list(range(wanted)), str(life)
+def assert_desired_state(life: Life) -> None:
+    """Assert that the cluster has the desired state and reports this."""
+    observed, desired = life.world.observed, life.desired
+    assert [instance.ordinal for instance in observed.instances] == list(range(desired)), str(life)
     assert observed.statefulset is not None
     template = template_of({"spec": {"template": fields(observed.statefulset.spec.template)}})
     for instance in observed.instances:
@@ -55,7 +55,7 @@ def assert_as_wanted(life: Life) -> None:
         annotations = {key: text for key, text in instance.annotations.items() if key not in WRITTEN_BY_OTHERS}
         assert annotations == life.spec.get("podAnnotations", {})
         assert observed.claims[f"pgdata-{instance.name}"].spec.storage == "9Gi"
-    assert (observed.leader is None) == (wanted == 0)
+    assert (observed.leader is None) == (desired == 0)
     # Nothing more is planned, and the status stays as it is.
     plan = life.plan()
     assert lines(plan) == []
@@ -63,7 +63,7 @@ def assert_as_wanted(life: Life) -> None:
     assert status["PostgresClusterStatus"] == "Running"
     assert life.derive(plan) == status
     states = {condition["type"]: condition["status"] for condition in status["conditions"]}
-    assert states["Ready"] == str(wanted > 0)
+    assert states["Ready"] == str(desired > 0)
     assert (states["Progressing"], states["Degraded"]) == ("False", "False")
 
 
@@ -75,7 +75,7 @@ def assert_as_wanted(life: Life) -> None:
     last=st.integers(0, 3),
     asleep=st.booleans(),
 )
-def test_any_history_ends_as_wanted(
+def test_any_history_ends_in_the_desired_state(
     rng: Random, changes: list[dict[str, Any]], parallel: bool, last: int, asleep: bool
 ) -> None:
     life = Life.begin({"pod_management_policy": "parallel" if parallel else "ordered_ready"}, volume={"size": "5Gi"})
@@ -88,7 +88,7 @@ def test_any_history_ends_as_wanted(
         life.change(**change)
     life.change(**LAST, numberOfInstances=last, hibernated=asleep)
     life.settle()
-    assert_as_wanted(life)
+    assert_desired_state(life)
 
 
 @pytest.mark.parametrize("parallel", [False, True])
@@ -107,7 +107,7 @@ def test_a_clean_life(parallel: bool) -> None:
     ):
         life.change(**change)
         life.settle()
-    assert_as_wanted(life)
+    assert_desired_state(life)
 
 
 def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> None:
@@ -123,7 +123,7 @@ def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> 
     assert life.status["PostgresClusterStatus"] == "Updating"
     life.change(**LAST)
     life.settle()
-    assert_as_wanted(life)
+    assert_desired_state(life)
 
 
 def test_roll_recreates_each_pod_once_and_switches_over_once() -> None:
@@ -145,7 +145,7 @@ def test_roll_recreates_each_pod_once_and_switches_over_once() -> None:
 
 @settings(FAST, max_examples=25)
 @given(rng=st.randoms(use_true_random=False), before=st.integers(0, 12))
-def test_deletion_from_any_moment_leaves_nothing(rng: Random, before: int) -> None:
+def test_deletion_at_any_time_leaves_nothing(rng: Random, before: int) -> None:
     life = Life.begin({"enable_finalizers": True}, volume={"size": "5Gi"})
     for _ in range(before):
         life.reconcile()

@@ -59,8 +59,8 @@ def drop(seen: Observed, told: Sequence[str]) -> Observed:
     return replace(seen, children=children)
 
 
-def test_what_was_asked_for_goes_first() -> None:
-    """A new cluster of the name would otherwise go on with it: with a return to data that it never had, for one."""
+def test_requested_operations_are_deleted_first() -> None:
+    """Otherwise a new cluster with this name would continue it, and might roll back to data that it never had."""
     returns = operation("Revert", status={"phase": "Running", "startTime": "2026-03-02T11:59:50Z"})
     assert deletion(world(extra=[returns])) == ["delete PostgresOperation/wish", WAY_OUT.format(1)]
 
@@ -103,13 +103,13 @@ def test_groups_in_order() -> None:
     ]
 
 
-def test_pods_outlive_their_statefulset_until_their_turn() -> None:
+def test_pods_outlive_their_statefulset_until_their_own_step() -> None:
     (step, _) = plan_tear_down(world(), configuration(), NOW).plan.steps
     assert isinstance(step, Delete)
     assert step.propagation == "Orphan"
 
 
-def test_what_is_on_its_way_is_awaited() -> None:
+def test_terminating_objects_are_awaited() -> None:
     seen = world(TERMINATING, TERMINATING, without=["StatefulSet/acid-demo"])
     assert deletion(seen) == [WAY_OUT.format(2)]
 
@@ -117,7 +117,7 @@ def test_what_is_on_its_way_is_awaited() -> None:
 PODS_NEXT = {"without": ["StatefulSet/acid-demo"]}
 
 
-def test_the_leader_goes_when_the_others_are_gone() -> None:
+def test_the_leader_is_deleted_after_the_others() -> None:
     assert deletion(world(LEADER, TERMINATING, **PODS_NEXT)) == [WAY_OUT.format(2)]
     assert deletion(world(LEADER, **PODS_NEXT)) == ["delete Pod/acid-demo-0", WAY_OUT.format(1)]
 
@@ -134,7 +134,7 @@ def test_without_an_answer_of_patroni_the_label_tells_the_leader() -> None:
     assert deletion(seen) == ["delete Pod/acid-demo-0", WAY_OUT.format(2)]
 
 
-def test_claims_and_secrets_stay_when_the_configuration_says_so() -> None:
+def test_claims_and_secrets_stay_if_configured() -> None:
     seen, told = world(), []
     while step := deletion(seen, enable_persistent_volume_claim_deletion=False, enable_secrets_deletion=False):
         told += step
@@ -175,7 +175,7 @@ def test_a_persons_objects_with_our_labels_stay() -> None:
     assert left == {f"{one['kind']}/{one['metadata']['name']}" for one in FOREIGN}
 
 
-def test_what_pgherd_applied_goes_under_any_name() -> None:
+def test_objects_that_pgherd_applied_are_deleted_under_any_name() -> None:
     """A budget whose name format was changed since."""
     told: list[str] = []
     seen = world()
@@ -226,7 +226,7 @@ def test_a_foreign_finalizer_is_awaited() -> None:
 
 
 def test_a_resource_that_is_gone_has_no_finalizer_to_remove() -> None:
-    """Its last known form still has it."""
+    """The last known version of the resource still has it."""
     assert deletion(replace(world(), children={}), gone=True) == []
 
 
@@ -246,7 +246,7 @@ def test_no_deletion_names_another_object_than_the_one_seen() -> None:
             assert step.uid == f"uid-of-{step.name}"
 
 
-def test_what_goes_and_what_stays_is_known_before() -> None:
+def test_deleted_and_kept_objects_are_known_in_advance() -> None:
     seen = world()
     everything = deletion_preview(seen, configuration(), NOW)
     assert everything.goes[:3] == ("StatefulSet/acid-demo", "Pod/acid-demo-0", "Pod/acid-demo-1")
@@ -282,7 +282,7 @@ def test_the_archive_is_among_what_stays(status: str, message: str, data: str) -
     assert outlook.data == data
 
 
-def test_volumes_that_a_person_may_not_see_are_not_said_to_be_none() -> None:
+def test_unreadable_volumes_are_not_reported_as_absent() -> None:
     seen = world()
     children = {kind: views for kind, views in seen.children.items() if kind != "PersistentVolumeClaim"}
     blind = replace(seen, children=children, unread={"PersistentVolumeClaim": "claims may not be listed"})

@@ -8,7 +8,7 @@ import pytest
 
 from desired.contexts import context, manifest
 from pgherd.plan.configuration_change import Disruption, consequence
-from plan.worlds import FORMER, LEADER, REPLICA, effects, lines, plan
+from plan.worlds import LEADER, PREVIOUS, REPLICA, effects, lines, plan
 
 MOVES: list[tuple[dict[str, Any], str]] = [
     ({"kubernetes_use_configmaps": False}, "kubernetes_use_configmaps"),
@@ -23,7 +23,7 @@ CHANGE: dict[str, Any] = {"spec": {"postgresql": {"version": "18", "parameters":
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
 def test_nothing_that_depends_on_it_is_touched(options: dict[str, Any], option: str) -> None:
     """Half of the members would see another cluster than the rest, or Services would select no pod."""
-    made = plan([LEADER, REPLICA.but(template=FORMER)], options=options, had={}, **CHANGE)
+    made = plan([LEADER, REPLICA.but(template=PREVIOUS)], options=options, had={}, **CHANGE)
     assert [line for line in lines(made) if line.startswith("fault: ")] == [
         f"fault: postgresql pg-demo/acid-demo: configuration.{option}: differs from the value in this "
         "cluster's running pods, so old and new pods would not find each other; "
@@ -33,10 +33,10 @@ def test_nothing_that_depends_on_it_is_touched(options: dict[str, Any], option: 
 
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
-@pytest.mark.parametrize(("wanted", "held"), [(1, False), (2, True)])
-def test_one_pod_may_move(options: dict[str, Any], option: str, wanted: int, held: bool) -> None:
+@pytest.mark.parametrize(("desired", "held"), [(1, False), (2, True)])
+def test_one_pod_may_move(options: dict[str, Any], option: str, desired: int, held: bool) -> None:
     """It ends before the next one begins. A second one beside it is held up until it has moved."""
-    spec, was = {"numberOfInstances": wanted}, {"numberOfInstances": 1}
+    spec, was = {"numberOfInstances": desired}, {"numberOfInstances": 1}
     made = plan([LEADER], options=options, had={}, spec=spec, was=was)
     assert any(option in line for line in lines(made, "discovery")) is held
     assert bool(effects(made, "pods")) is not held

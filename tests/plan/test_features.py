@@ -47,7 +47,7 @@ def test_a_changed_pooler_is_written_alone() -> None:
 
 
 def test_a_user_list_with_another_password_is_written() -> None:
-    """The password of the pooler's role is what its Secret says."""
+    """The password of the pooler's role comes from its Secret."""
     role = {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -60,7 +60,7 @@ def test_a_user_list_with_another_password_is_written() -> None:
     assert "new" not in repr(write) + repr(write.manifest)
 
 
-def test_a_pooler_that_is_switched_off_goes_and_the_password_stays() -> None:
+def test_a_disabled_pooler_is_removed_and_the_password_stays() -> None:
     was = {**BOTH, "users": {"app": []}}
     made = plan([LEADER, REPLICA], spec={"users": {"app": []}, "enableReplicaConnectionPooler": True}, was=was)
     order = [MASTER[3], MASTER[2], MASTER[1], MASTER[0]]
@@ -73,7 +73,7 @@ def test_a_pooler_that_is_switched_off_goes_and_the_password_stays() -> None:
 SIDECAR = {"enableConnectionPooler": True, "connectionPooler": {"sidecar": True}}
 
 
-def test_pgbouncer_comes_beside_postgresql_before_the_service_leads_there() -> None:
+def test_the_pgbouncer_sidecar_starts_before_the_service_points_to_it() -> None:
     made = plan([LEADER, REPLICA], spec=SIDECAR, was={"enableConnectionPooler": True})
     assert lines(made, "poolers", "obsolete") == [
         "switch Service/acid-demo-pooler to the new pods is held back: "
@@ -144,12 +144,12 @@ def stream(application: str, name: str, manager: str = "postgres-operator") -> d
     }
 
 
-WANTED = {"streams": [{"applicationId": "app", "database": "shop", "tables": {"t": {"eventType": "e"}}}]}
+DESIRED = {"streams": [{"applicationId": "app", "database": "shop", "tables": {"t": {"eventType": "e"}}}]}
 
 
-def test_event_streams_keep_their_names_and_vanished_ones_go() -> None:
+def test_event_streams_keep_their_names_and_removed_ones_are_deleted() -> None:
     extra = [stream("app", "acid-demo-abcde"), stream("old", "acid-demo-fghij")]
-    made = plan([LEADER, REPLICA], spec=WANTED, extra=extra)
+    made = plan([LEADER, REPLICA], spec=DESIRED, extra=extra)
     assert effects(made, "event streams", "obsolete") == [
         "apply FabricEventStream/acid-demo-abcde",
         "delete FabricEventStream/acid-demo-fghij",
@@ -165,14 +165,14 @@ def seen(spec: dict[str, Any], extra: list[dict[str, Any]], contents: Contents |
 
 
 def test_streams_of_a_table_that_does_not_exist_wait_for_it() -> None:
-    assert seen(WANTED, [], Contents(missing=frozenset({("public", "t")}))) == [
+    assert seen(DESIRED, [], Contents(missing=frozenset({("public", "t")}))) == [
         "publication fes_shop_app is held back: no table public.t in database shop; "
         "streams of the application wait for it"
     ]
 
 
-def test_an_object_goes_after_its_publication() -> None:
-    """It is what tells that there may be one."""
+def test_an_object_is_deleted_after_its_publication() -> None:
+    """Only this object shows that there may be one."""
     left = [stream("app", "acid-demo-abcde")]
     published = Contents(None, {"fes_shop_app": PublicationFacts(frozenset({("public", "t")}), PUBLISHED)})
     assert seen({}, left, published) == [
@@ -182,8 +182,8 @@ def test_an_object_goes_after_its_publication() -> None:
     assert seen({}, left, Contents()) == ["delete FabricEventStream/acid-demo-abcde (the manifest no longer needs it)"]
 
 
-@pytest.mark.parametrize("spec", [WANTED, {}])
-def test_without_their_crd_nothing_is_said_about_event_streams(spec: dict[str, Any]) -> None:
+@pytest.mark.parametrize("spec", [DESIRED, {}])
+def test_without_their_crd_event_streams_are_not_mentioned(spec: dict[str, Any]) -> None:
     assert effects(plan([LEADER, REPLICA], spec=spec), "event streams", "obsolete") == []
 
 

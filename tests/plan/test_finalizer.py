@@ -30,7 +30,7 @@ def test_added_to_others() -> None:
     }
 
 
-def test_taken_away_when_switched_off() -> None:
+def test_removed_when_switched_off() -> None:
     assert patch(metadata={"finalizers": [FINALIZER, "other.example/a"]}) == {
         "metadata": {"finalizers": ["other.example/a"]}
     }

@@ -28,7 +28,7 @@ def pods(*members: One, **around: Any) -> list[str]:
     return [*(f"{number} members" for number in numbers), *told]
 
 
-def test_members_go_from_the_top_and_member_0_leads_before() -> None:
+def test_members_are_removed_from_the_top_after_member_0_leads() -> None:
     assert pods(LEADER, REPLICA, REPLICA) == ["2 members", "wait (removing one member)"]
     assert pods(REPLICA, LEADER) == [
         "switch over from acid-demo-1 to acid-demo-0 (acid-demo-1 is the leader and is about to be removed)",

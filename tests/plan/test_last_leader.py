@@ -60,7 +60,7 @@ def test_the_newest_volume_is_marked_when_member_0_is_behind(first: One) -> None
 
 
 def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
-    """It leads, and has rows that member 0 may lack."""
+    """That member leads and has rows that member 0 may lack."""
     assert effects(deletion([REPLICA, LEADER.but(in_recovery=True)])) == [MARK, "delete StatefulSet/acid-demo"]
 
 
@@ -96,7 +96,7 @@ def test_a_later_leader_overrules_an_older_mark() -> None:
 )
 @pytest.mark.parametrize("statefulset", [False, True])
 def test_a_new_cluster_of_the_name_asks_before_rows_are_lost(extra: Any, why: str | None, statefulset: bool) -> None:
-    """Also one that was created without members first."""
+    """This includes a cluster that was first created without members."""
     around = {"was": {"numberOfInstances": 0}} if statefulset else {"without": "everything"}
     made = plan([], spec={"numberOfInstances": 2}, extra=extra, **around)
     blocked = [one for one in made.blocked if one.what == "the start of the members"]
@@ -107,6 +107,6 @@ def test_a_new_cluster_of_the_name_asks_before_rows_are_lost(extra: Any, why: st
 
 
 def test_members_that_run_are_not_asked_about() -> None:
-    """Patroni knows who leads."""
+    """Patroni's state already names the leader."""
     made = plan([LEADER, REPLICA], extra=claims(0, 1, member_1="3"), without=["StatefulSet/acid-demo"])
     assert effects(made, "pods") == ["create StatefulSet/acid-demo"]

@@ -24,7 +24,7 @@ def patches(made: Plan) -> list[dict[str, Any]]:
     return [step.patch for step in made.steps if isinstance(step, PatchDynamicConfiguration)]
 
 
-def test_the_record_is_written_before_patroni_is_told() -> None:
+def test_the_record_is_written_before_patroni_is_changed() -> None:
     made = plan([LEADER, REPLICA], spec=parameters(work_mem="8MB"), was={})
     assert effects(made) == [
         "apply StatefulSet/acid-demo",

@@ -7,7 +7,7 @@ from typing import Any
 
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration
-from plan.worlds import CRASHING, FORMER, LEADER, MEMBERS, REPLICA, STARTING, One, lines, make_cluster, plan
+from plan.worlds import CRASHING, LEADER, MEMBERS, PREVIOUS, REPLICA, STARTING, One, lines, make_cluster, plan
 
 WORK_MEM = {"postgresql": {"version": "18", "parameters": {"work_mem": "7MB"}}}
 TAKES_OVER = "wait (Patroni applies the configuration in its next loop)"
@@ -37,7 +37,7 @@ def test_a_pod_that_does_not_run_is_not_asked() -> None:
     assert [step.addresses for step in made.steps if isinstance(step, PatchDynamicConfiguration)] == [("10.0.0.0",)]
 
 
-def test_what_patroni_adds_is_left_alone() -> None:
+def test_settings_that_patroni_adds_are_left_alone() -> None:
     assert members(LEADER, REPLICA, dynamic={"slots": {"mine": {"type": "physical"}}, "check_timeline": True}) == []
 
 
@@ -51,10 +51,10 @@ def test_unknown_configuration_is_not_written() -> None:
 
 
 def test_configuration_before_restart_before_roll() -> None:
-    waiting = (LEADER.but(pending=MORE), REPLICA.but(pending=MORE, template=FORMER))
+    waiting = (LEADER.but(pending=MORE), REPLICA.but(pending=MORE, template=PREVIOUS))
     assert members(*waiting, spec=WORK_MEM, was={})[0].startswith("patch dynamic configuration ")
-    # The replica's pod goes anyway, which restarts it; the leader's restart waits until it is back.
-    assert members(LEADER, REPLICA.but(pending=MORE, template=FORMER)) == [
+    # The replica's pod is recreated anyway. The leader's restart waits until it is back.
+    assert members(LEADER, REPLICA.but(pending=MORE, template=PREVIOUS)) == [
         "recreate Pod/acid-demo-1 (the pod template changed)",
         GO_ON,
     ]
@@ -89,16 +89,16 @@ def test_a_decrease_reaches_the_primary_first() -> None:
     )
 
 
-def test_a_decrease_comes_after_the_rolling_update() -> None:
+def test_a_decrease_follows_the_rolling_update() -> None:
     """A pod that is recreated meanwhile takes the former value from its primary."""
-    less, old = {"pending": LESS}, {"template": FORMER}
+    less, old = {"pending": LESS}, {"template": PREVIOUS}
     assert members(LEADER.but(**less, **old), REPLICA.but(**less))[0].startswith("switch over from acid-demo-0 ")
     assert members(REPLICA.but(**less, **old), LEADER.but(**less))[0].startswith("recreate Pod/acid-demo-0 ")
     assert members(REPLICA.but(**less), LEADER.but(**less))[0].startswith("restart PostgreSQL in acid-demo-1 ")
 
 
 def test_replicas_take_over_a_decrease_a_minute_after_their_primary() -> None:
-    """Else they would come up with the former value, again and again."""
+    """Otherwise they would repeatedly start with the previous value."""
     replica = REPLICA.but(pending=LESS)
 
     def first_line(began: str, primary: One) -> str:
@@ -116,7 +116,7 @@ def test_replicas_take_over_a_decrease_a_minute_after_their_primary() -> None:
     assert members(LEADER, replica, status=lost)[0] == restarts, "the API server drops conditions"
 
 
-def test_restart_waits_until_all_are_well() -> None:
+def test_restart_waits_until_all_are_healthy() -> None:
     unhealthy = REPLICA.but(state="starting")
     assert members(LEADER.but(pending=MORE), REPLICA.but(pending=MORE), unhealthy) == [
         ONE_BY_ONE,
@@ -129,7 +129,7 @@ def test_restart_waits_until_all_are_well() -> None:
 
 
 def test_a_restart_that_waits_does_not_keep_an_unhealthy_pod_from_being_repaired() -> None:
-    assert members(LEADER.but(pending=MORE), CRASHING.but(template=FORMER)) == [
+    assert members(LEADER.but(pending=MORE), CRASHING.but(template=PREVIOUS)) == [
         ONE_BY_ONE,
         "restart PostgreSQL in acid-demo-0 is held back: acid-demo-1 is not healthy",
         "recreate Pod/acid-demo-1 (the pod template changed)",
@@ -138,23 +138,23 @@ def test_a_restart_that_waits_does_not_keep_an_unhealthy_pod_from_being_repaired
 
 
 def test_no_healthy_pod_is_recreated_while_a_restart_is_pending() -> None:
-    assert members(LEADER.but(pending=MORE), REPLICA, REPLICA.but(template=FORMER)) == [
+    assert members(LEADER.but(pending=MORE), REPLICA, REPLICA.but(template=PREVIOUS)) == [
         "restart PostgreSQL in acid-demo-0 (a parameter needs a restart: max_connections 100 → 200)",
         ONE_BY_ONE,
     ]
 
 
 def test_at_most_one_thing_that_a_client_notices() -> None:
-    """Whatever has to be done at once."""
-    stale = {"template": FORMER, "pending": MORE}
+    """This holds even for urgent work."""
+    stale = {"template": PREVIOUS, "pending": MORE}
     for found in (
         (LEADER.but(**stale), REPLICA.but(**stale), REPLICA.but(**stale)),
         (REPLICA.but(**stale), REPLICA, LEADER.but(**stale)),
-        (REPLICA.but(template=FORMER), LEADER.but(pending=MORE), REPLICA),
+        (REPLICA.but(template=PREVIOUS), LEADER.but(pending=MORE), REPLICA),
     ):
-        for wanted in (0, 1, 2, 3):
+        for desired in (0, 1, 2, 3):
             for was in (WORK_MEM, {}):
-                made = plan(found, spec={"numberOfInstances": wanted, **WORK_MEM}, was={"numberOfInstances": 3, **was})
+                made = plan(found, spec={"numberOfInstances": desired, **WORK_MEM}, was={"numberOfInstances": 3, **was})
                 noticed = [step for step in made.steps if step.impact not in (Impact.NONE, Impact.RELOAD)]
                 assert len(noticed) <= 1, noticed
                 applied = [step for step in made.steps if isinstance(step, Apply)]

@@ -25,11 +25,11 @@ def steps(
     *claims: dict[str, Any],
     status: Any = None,
     size: str = "2Gi",
-    wanted: int | None = None,
+    desired: int | None = None,
     was: Any = None,
     **volume: str,
 ) -> list[str]:
-    spec = {"volume": {"size": size, **volume}, "numberOfInstances": len(members) if wanted is None else wanted}
+    spec = {"volume": {"size": size, **volume}, "numberOfInstances": len(members) if desired is None else desired}
     made = plan(members, spec=spec, was=was, extra=[*claims, operation("Move", status=status)])
     return [line for line in lines(made, "operations") if not line.startswith("wait")]
 
@@ -49,7 +49,7 @@ def test_a_replica_gives_its_volume_up_first() -> None:
     assert steps([LEADER, REPLICA], *old, size="5Gi", storageClass="fast") == expected
 
 
-def test_nothing_goes_while_another_member_is_not_well() -> None:
+def test_nothing_is_deleted_while_another_member_is_unhealthy() -> None:
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"), claim("acid-demo-2", "5Gi", "slow")]
     behind = REPLICA.but(lag=2**30)
     assert steps([LEADER, REPLICA, behind], *old) == [
@@ -63,17 +63,17 @@ def test_nothing_goes_while_another_member_is_not_well() -> None:
 
 
 def test_the_second_copy_stays_while_the_first_pod_is_recreated() -> None:
-    """For a moment there is neither a pod nor a claim of the member whose volume went."""
+    """The member whose volume was deleted briefly has neither a pod nor a claim."""
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow")]
-    assert steps([LEADER, REPLICA], *old, status=BEGUN, wanted=3) == [
+    assert steps([LEADER, REPLICA], *old, status=BEGUN, desired=3) == [
         write("Running", "a member is being created and has no data yet")
     ]
-    assert steps([LEADER], old[0], status=BEGUN, wanted=2) == [
+    assert steps([LEADER], old[0], status=BEGUN, desired=2) == [
         write("Running", "a member is being created and has no data yet")
     ]
 
 
-def test_the_primary_hands_over_and_comes_last() -> None:
+def test_the_primary_switches_over_and_moves_last() -> None:
     moved = [claim(ZERO, "5Gi", "slow"), claim(ONE, "2Gi", "slow")]
     written, handover = steps([LEADER, REPLICA], *moved, status=BEGUN)
     assert written == write("Running", f"{ZERO} switches over to {ONE} and moves last")
@@ -81,7 +81,7 @@ def test_the_primary_hands_over_and_comes_last() -> None:
     assert f"recreate Pod/{ZERO} {ASKED}" in steps([REPLICA, LEADER], *moved, status=BEGUN)
 
 
-def test_it_is_over_when_all_claims_are_as_wanted() -> None:
+def test_it_ends_when_all_claims_are_up_to_date() -> None:
     moved = [claim(ZERO, "2Gi", "slow"), claim(ONE, "2Gi", "slow")]
     (over,) = steps([REPLICA, LEADER], *moved, status=BEGUN)
     assert over == write("Succeeded", "all volumes match the manifest")
@@ -92,13 +92,13 @@ def test_the_only_member_stays() -> None:
     assert "has no replica to copy from" in refused
 
 
-def test_no_volume_goes_before_the_statefulset_makes_other_ones() -> None:
-    """It would come back as it was, and go again, for as long as the StatefulSet cannot be written."""
+def test_no_volume_is_deleted_before_the_statefulset_has_the_new_template() -> None:
+    """It would be recreated unchanged and deleted again, for as long as the StatefulSet cannot be written."""
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow")]
-    former = {"volume": {"size": "5Gi", "storageClass": "slow"}}
+    previous = {"volume": {"size": "5Gi", "storageClass": "slow"}}
     waits = [write("Pending", "the StatefulSet does not have the new volume template yet")]
-    assert steps([LEADER, REPLICA], *old, was=former) == waits
-    assert steps([LEADER, REPLICA], *old, was=former, size="5Gi", storageClass="fast") == waits
+    assert steps([LEADER, REPLICA], *old, was=previous) == waits
+    assert steps([LEADER, REPLICA], *old, was=previous, size="5Gi", storageClass="fast") == waits
 
 
 def test_a_volume_that_cannot_be_provisioned_is_given_up_before_others() -> None:
@@ -110,12 +110,12 @@ def test_a_volume_that_cannot_be_provisioned_is_given_up_before_others() -> None
 
 
 def test_a_cluster_that_falls_asleep_does_not_wait_for_it() -> None:
-    (refused,) = steps([LEADER], claim(ZERO, "5Gi", "slow"), wanted=0)
+    (refused,) = steps([LEADER], claim(ZERO, "5Gi", "slow"), desired=0)
     assert "Failed" in refused
 
 
-def test_former_data_do_not_go_with_their_volume() -> None:
-    """A restore keeps them until a person confirms."""
+def test_previous_data_is_not_deleted_with_its_volume() -> None:
+    """A restore keeps the previous data until the user confirms."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
     (refused,) = steps([LEADER, REPLICA.but(annotations=kept)], claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"))
     assert f"Failed on PostgresOperation/wish ({ONE} keeps previous data. To fix: pgherd upgrade" in refused

@@ -1,4 +1,4 @@
-"""When a cluster has a NetworkPolicy. What is in it is among the golden files."""
+"""When a cluster gets a NetworkPolicy. The golden files cover its content."""
 
 from __future__ import annotations
 

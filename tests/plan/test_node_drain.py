@@ -1,4 +1,4 @@
-"""A primary whose node is about to go."""
+"""A primary whose node is being drained."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
-from plan.worlds import FORMER, LEADER, MEMBERS, REPLICA, One, lines, make_cluster
+from plan.worlds import LEADER, MEMBERS, PREVIOUS, REPLICA, One, lines, make_cluster
 
 GO_ON = "wait (the primary leaves its node)"
 
 
 def departure(members: list[One], nodes: list[str], going: list[str], **around: Any) -> list[str]:
-    """``nodes``: on which each member is."""
+    """Plan the drain. ``nodes`` gives each member's node."""
     made = make_cluster(members, **around)
     placed = tuple(replace(one, node=node) for one, node in zip(made.observed.instances, nodes, strict=True))
     seen = replace(made.observed, instances=placed, leaving=dict.fromkeys(going, "cordoned"))
@@ -57,7 +57,7 @@ def test_a_lagging_member_is_not_promoted() -> None:
 
 
 def test_leaving_comes_before_a_rolling_update() -> None:
-    made = departure([LEADER.but(template=FORMER), REPLICA.but(template=FORMER)], ["a", "b"], ["a"])
+    made = departure([LEADER.but(template=PREVIOUS), REPLICA.but(template=PREVIOUS)], ["a", "b"], ["a"])
     assert [line for line in made if "recreate" in line] == []
     assert made[0].startswith("switch over")
 
@@ -77,13 +77,13 @@ def test_a_manifest_that_cannot_be_built_does_not_keep_the_primary() -> None:
     assert made[0].startswith("switch over from acid-demo-0 to acid-demo-1 ")
 
 
-def test_a_rolling_update_does_not_hand_over_to_a_node_that_goes() -> None:
+def test_a_rolling_update_does_not_switch_over_to_a_draining_node() -> None:
     """The primary would leave that node at once, back to the pod that is to be recreated, and so on without end."""
-    [wait, blocked] = departure([LEADER.but(template=FORMER), REPLICA], ["a", "b"], ["b"])
+    [wait, blocked] = departure([LEADER.but(template=PREVIOUS), REPLICA], ["a", "b"], ["b"])
     assert wait == "wait (the rolling update continues when all members are healthy)"
     assert blocked.startswith("switch over from acid-demo-0 to recreate it (the pod template changed) is held back")
     assert "acid-demo-1: is about to go away" in blocked
-    three = [LEADER.but(template=FORMER), REPLICA, REPLICA]
+    three = [LEADER.but(template=PREVIOUS), REPLICA, REPLICA]
     assert departure(three, ["a", "b", "c"], ["b"])[0].startswith("switch over from acid-demo-0 to acid-demo-2 ")
 
 
@@ -130,7 +130,7 @@ def test_a_node_that_is_not_heard_is_lost() -> None:
 
 @pytest.mark.parametrize(("unhealthy", "healthy"), [(1, [True, False]), (0, [True, True])])
 def test_a_replica_on_a_lost_node_is_not_believed_and_a_leader_is(unhealthy: int, healthy: list[bool]) -> None:
-    """Patroni goes on naming the replica; the leader renews its lock. The status names either."""
+    """Patroni still lists the replica, and the leader renews its lock. The status names either one."""
     made = make_cluster([LEADER, REPLICA])
     placed = tuple(replace(one, node="ab"[one.ordinal]) for one in made.observed.instances)
     gone = {"ab"[unhealthy]: f"node {'ab'[unhealthy]} is not ready: gone"}

@@ -1,4 +1,4 @@
-"""Children that are simply written, what is shared, what is adopted, and credentials."""
+"""Plain children, shared objects, adopted objects and credentials."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BUDGET = "PodDisruptionBudget/postgres-acid-demo-pdb"
 PASSWORDS = "acid-demo.credentials.postgresql.acid.zalan.do"
 
 
-def test_a_cluster_as_wanted_gives_an_empty_plan() -> None:
+def test_an_up_to_date_cluster_gives_an_empty_plan() -> None:
     made = plan([LEADER, REPLICA])
     assert lines(made) == []
     assert made.wait is None
@@ -34,7 +34,7 @@ def test_a_cluster_as_wanted_gives_an_empty_plan() -> None:
         ("secrets", f"Secret/standby.{PASSWORDS}"),
     ],
 )
-def test_missing_or_edited_comes_back(concern: str, child: str) -> None:
+def test_missing_or_edited_objects_are_restored(concern: str, child: str) -> None:
     made = plan([LEADER, REPLICA], without=[child])
     assert lines(made) == lines(made, concern) == [f"create {child} ({MISSING})"]
     made = plan([LEADER, REPLICA], edited=[child])
@@ -61,7 +61,7 @@ def test_secrets_before_pods() -> None:
     assert last_secret < told.index("create StatefulSet/acid-demo")
 
 
-def test_what_is_shared_is_made_and_never_changed() -> None:
+def test_shared_objects_are_created_and_never_changed() -> None:
     made = plan([], without="everything")
     assert effects(made, "service account") == ["create ServiceAccount/postgres-pod", "create RoleBinding/postgres-pod"]
     assert effects(
@@ -92,7 +92,7 @@ def test_patronis_objects_are_marked_only_where_they_exist() -> None:
 
 
 def test_an_owner_that_is_switched_off_leaves_patronis_objects() -> None:
-    """Else Kubernetes removes Patroni's state with the resource, also where a protected deletion keeps the rest."""
+    """Otherwise Kubernetes deletes Patroni's state with the resource, even if protection keeps everything else."""
     owner = {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -104,7 +104,7 @@ def test_an_owner_that_is_switched_off_leaves_patronis_objects() -> None:
     made = plan([LEADER, REPLICA], extra=[owned])
     (step,) = [step for step in made.steps if isinstance(step, Apply)]
     assert step.manifest["metadata"] == {"name": "acid-demo-leader", "namespace": "pg-demo"}
-    # What an apply of ours has left there is as wanted.
+    # The result of our own apply needs no change.
     ours = applied(step.manifest, whole=STATE)
     world = make_cluster([LEADER, REPLICA])
     children = {**world.observed.children, "ConfigMap": {"acid-demo-leader": ours}}
@@ -122,7 +122,7 @@ def test_a_child_on_its_way_out_is_left_alone() -> None:
 
 
 def test_an_existing_secret_keeps_its_content() -> None:
-    """Whatever changes around it, only its metadata is written."""
+    """Only its metadata is ever written."""
     made = plan(
         [LEADER, REPLICA],
         options={"inherited_labels": ["owner"]},

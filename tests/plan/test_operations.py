@@ -1,4 +1,4 @@
-"""Operations: what a person asks for once, carried out over several passes. It is noon (``NOW``)."""
+"""Operations: one-time requests that take several passes. It is noon (``NOW``)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pgherd.api.operation import Action
 from pgherd.plan.operations.operations import ACTIONS, KEPT
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
-from plan.worlds import CRASHING, FORMER, LEADER, REPLICA, lines, plan
+from plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
 
@@ -22,15 +22,15 @@ def running(step: str, since: str = "11:59:50", **before: str) -> dict[str, Any]
     return {"phase": "Running", "startTime": f"2026-03-02T{since}Z", "steps": [begun]}
 
 
-def told(members: list[Any], *wishes: Mapping[str, Any], **around: Any) -> list[str]:
+def told(members: list[Any], *requests: Mapping[str, Any], **around: Any) -> list[str]:
     """The concern's lines without the waits."""
-    made = lines(plan(members, extra=wishes, **around), "operations")
+    made = lines(plan(members, extra=requests, **around), "operations")
     return [line for line in made if not line.startswith("wait")]
 
 
-def waits(members: list[Any], wish: Mapping[str, Any]) -> bool:
+def waits(members: list[Any], request: Mapping[str, Any]) -> bool:
     """True if the operation is checked again without an event."""
-    return any(line.startswith("wait") for line in lines(plan(members, extra=[wish]), "operations"))
+    return any(line.startswith("wait") for line in lines(plan(members, extra=[request]), "operations"))
 
 
 def write(phase: str, message: str, name: str = "wish") -> str:
@@ -64,16 +64,16 @@ def test_a_switchover_writes_down_who_leads_before_it_asks_patroni() -> None:
     ],
     ids=["not yet", "done", "another member"],
 )
-def test_what_came_of_a_switchover_is_seen_and_not_remembered(members: list[Any], expected: str) -> None:
-    wish = operation("Switchover", status=running("hand over", leader=ZERO, candidate=ONE))
+def test_the_result_of_a_switchover_is_observed_and_not_remembered(members: list[Any], expected: str) -> None:
+    request = operation("Switchover", status=running("hand over", leader=ZERO, candidate=ONE))
     phase = {f"promoting {ONE}": "Running", f"{ONE} is the leader": "Succeeded"}.get(expected, "Failed")
     again = [f"switch over from {ZERO} to {ONE} (requested by PostgresOperation wish)"] if phase == "Running" else []
-    assert told(members, wish) == [write(phase, expected), *again]
+    assert told(members, request) == [write(phase, expected), *again]
 
 
 def test_a_switchover_that_patroni_never_carried_out_fails() -> None:
-    wish = operation("Switchover", status=running("hand over", "11:50:00", leader=ZERO, candidate=ONE))
-    assert told([LEADER, REPLICA], wish) == [write("Failed", f"{ZERO} is still the leader")]
+    request = operation("Switchover", status=running("hand over", "11:50:00", leader=ZERO, candidate=ONE))
+    assert told([LEADER, REPLICA], request) == [write("Failed", f"{ZERO} is still the leader")]
 
 
 def test_a_switchover_waits_for_a_candidate_until_its_deadline() -> None:
@@ -105,7 +105,7 @@ def test_a_name_that_no_member_bears_fails_at_once() -> None:
     assert told([LEADER, REPLICA], operation("Rebuild", member="x")) == [write("Failed", "there is no member x")]
 
 
-def test_a_failover_is_refused_while_a_leader_is_well() -> None:
+def test_a_failover_is_refused_while_a_leader_is_healthy() -> None:
     refusal = f"{ZERO} is a healthy leader; request a Switchover, which loses no data"
     assert told([LEADER, REPLICA], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 
@@ -124,12 +124,12 @@ def test_a_failover_to_a_member_that_does_not_start_fails_with_the_reason() -> N
     assert told([down, down], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 
 
-def test_a_failover_is_not_asked_for_again_when_the_leader_is_well_again() -> None:
-    """The first word was lost, and the leader has come back with rows that the other member lacks."""
-    wish = operation("Failover", to=ONE, status=running("hand over", leader=ZERO, candidate=ONE))
+def test_a_failover_is_not_retried_once_the_leader_is_healthy_again() -> None:
+    """The first request was lost, and the leader has returned with rows that the other member lacks."""
+    request = operation("Failover", to=ONE, status=running("hand over", leader=ZERO, candidate=ONE))
     again = f"fail over to {ONE} (requested by PostgresOperation wish)"
-    assert again in told([LEADER.but(state="starting"), REPLICA], wish)
-    assert again not in told([LEADER, REPLICA], wish)
+    assert again in told([LEADER.but(state="starting"), REPLICA], request)
+    assert again not in told([LEADER, REPLICA], request)
 
 
 def test_a_restart_takes_replicas_first_and_one_at_a_time() -> None:
@@ -147,7 +147,7 @@ def test_a_restart_takes_replicas_first_and_one_at_a_time() -> None:
     ]
 
 
-def test_a_restart_waits_for_the_others_to_be_well() -> None:
+def test_a_restart_waits_for_the_others_to_be_healthy() -> None:
     assert told([LEADER, REPLICA, CRASHING], operation("Restart", member=ONE)) == [
         write("Pending", f"{ONE} restarts when acid-demo-2 is healthy")
     ]
@@ -174,11 +174,11 @@ def test_a_rebuild_needs_a_healthy_leader_and_never_takes_the_leader() -> None:
 
 
 def test_a_rebuild_is_over_when_postgresql_has_restarted_and_streams() -> None:
-    wish = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
+    request = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
     copying = REPLICA.but(state="creating replica")
-    assert told([LEADER, copying], wish) == [write("Running", f"{ONE} copies the data: creating replica")]
+    assert told([LEADER, copying], request) == [write("Running", f"{ONE} copies the data: creating replica")]
     back = REPLICA.but(postmaster="2026-03-02 11:59:55+00:00")
-    assert told([LEADER, back], wish) == [write("Succeeded", f"{ONE} has a new copy and follows the leader")]
+    assert told([LEADER, back], request) == [write("Succeeded", f"{ONE} has a new copy and follows the leader")]
 
 
 def test_pause_and_resume() -> None:
@@ -194,7 +194,7 @@ def test_pause_and_resume() -> None:
     ]
 
 
-def test_what_was_written_down_and_not_done_is_done_again() -> None:
+def test_a_recorded_but_unfinished_step_is_repeated() -> None:
     """The operator died between the two. The steps name the leader, or the postmaster, that they are for."""
     restart = operation("Restart", status=running(f"restart {ONE}", started=REPLICA.postmaster))
     assert told([LEADER, REPLICA], restart)[1:] == [
@@ -205,8 +205,8 @@ def test_what_was_written_down_and_not_done_is_done_again() -> None:
 
 
 def test_one_operation_at_a_time_the_oldest_first() -> None:
-    wishes = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early")]
-    assert told([LEADER, REPLICA], *wishes) == [
+    requests = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early")]
+    assert told([LEADER, REPLICA], *requests) == [
         write("Running", f"switching over from {ZERO} to {ONE}", "early"),
         f"switch over from {ZERO} to {ONE} (requested by PostgresOperation early)",
         write("Pending", "waits for early", "late"),
@@ -232,7 +232,7 @@ def test_a_failover_does_not_wait_for_what_needs_a_leader_itself(first: Mapping[
 
 @pytest.mark.parametrize("action", ["Upgrade", "Revert", "Restore"])
 def test_a_failover_waits_while_the_data_are_exchanged(action: str) -> None:
-    """Patroni is paused then, and whoever led meanwhile would take writes that are thrown away."""
+    """Patroni is paused then, and an interim leader would accept writes that are later discarded."""
     before = {"member": ZERO, "version": "18", "identifier": "7"}
     names = {"Upgrade": "check", "Revert": "the former data lead", "Restore": "restore beside the present data"}
     first = operation(action, "early", status=running(names[action], **before), at="2026-03-02T10:00:00Z", to="18")
@@ -242,8 +242,8 @@ def test_a_failover_waits_while_the_data_are_exchanged(action: str) -> None:
 
 
 def test_what_waits_for_approval_blocks_nothing() -> None:
-    wishes = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early", approved=False)]
-    assert told([LEADER, REPLICA], *wishes) == [
+    requests = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early", approved=False)]
+    assert told([LEADER, REPLICA], *requests) == [
         write("Pending", "waits for approval: set spec.approved to true", "early"),
         write("Running", f"{ONE} restarts", "late"),
         f"restart PostgreSQL in {ONE} (requested by PostgresOperation late)",
@@ -258,20 +258,20 @@ def test_the_planner_restarts_nothing_beside_a_switchover() -> None:
 
 
 def test_no_other_copy_goes_in_the_pass_in_which_one_is_recreated() -> None:
-    """All members look healthy then."""
-    old = REPLICA.but(template=FORMER)
+    """All members appear healthy then."""
+    old = REPLICA.but(template=PREVIOUS)
     assert "recreate" in "".join(lines(plan([LEADER, REPLICA, old]), "rolling update"))
     assert lines(plan([LEADER, REPLICA, old], extra=[operation("Rebuild", member=ONE)]), "rolling update") == []
 
 
 @pytest.mark.parametrize(
-    "wish", [operation("Switchover", to="acid-demo-2"), operation("Rebuild", member=ONE), operation("Restart")]
+    "requested", [operation("Switchover", to="acid-demo-2"), operation("Rebuild", member=ONE), operation("Restart")]
 )
-def test_no_member_is_removed_in_the_pass_of_an_operation(wish: Mapping[str, Any]) -> None:
-    """It may be the one that gets the leadership."""
+def test_no_member_is_removed_in_the_pass_of_an_operation(requested: Mapping[str, Any]) -> None:
+    """That member may be the next leader."""
     spec, was = {"numberOfInstances": 2}, {"numberOfInstances": 3}
     assert "apply StatefulSet" in "".join(lines(plan([LEADER, REPLICA, REPLICA], spec=spec, was=was), "pods"))
-    made = plan([LEADER, REPLICA, REPLICA], spec=spec, was=was, extra=[wish])
+    made = plan([LEADER, REPLICA, REPLICA], spec=spec, was=was, extra=[requested])
     assert lines(made, "pods") == ["wait (PostgresOperation wish goes first)"]
 
 
@@ -292,12 +292,12 @@ def test_an_action_of_a_newer_release_fails_with_what_is_known() -> None:
     assert "this release of pgherd knows no action Teleport; it knows Switchover" in line
 
 
-FORMER_BACKUP = {"backup": "2026-03-02T01:00:09Z", "since": "2026-02-25T01:00:07Z"}
+PREVIOUS_BACKUP = {"backup": "2026-03-02T01:00:09Z", "since": "2026-02-25T01:00:07Z"}
 
 
 def archiving(**facts: Any) -> list[Any]:
     """A leader that says so about its archive, and a replica."""
-    return [LEADER.but(tags={"archive": {**FORMER_BACKUP, **facts}}), REPLICA]
+    return [LEADER.but(tags={"archive": {**PREVIOUS_BACKUP, **facts}}), REPLICA]
 
 
 def test_a_backup_is_asked_of_a_replica() -> None:
@@ -314,8 +314,8 @@ def test_a_backup_without_an_archive_is_refused() -> None:
 
 
 def test_a_backup_says_how_far_it_is() -> None:
-    begun = running("base backup", "11:59:00", backup=FORMER_BACKUP["backup"], tried="", member=ONE)
-    (line,) = told(archiving(wanted=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
+    begun = running("base backup", "11:59:00", backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
+    (line,) = told(archiving(backup_pending=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
     assert line == write("Running", f"{ONE} is taking a full base backup: storing base_1: 20 %")
 
 
@@ -335,10 +335,10 @@ def test_a_backup_says_how_far_it_is() -> None:
     ],
     ids=["just requested", "the member does not know", "it is being made", "another one was made", "done", "failed"],
 )
-def test_a_backup_goes_on_until_the_members_speak_of_another_one(
+def test_a_backup_runs_until_the_members_report_a_new_one(
     facts: dict[str, Any], since: str, expected: list[str]
 ) -> None:
-    begun = running("base backup", since, backup=FORMER_BACKUP["backup"], tried="", member=ONE)
+    begun = running("base backup", since, backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
     made = told(
         archiving(**facts), operation("Backup", status={**begun, "message": f"{ONE} is taking a full base backup"})
     )

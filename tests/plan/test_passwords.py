@@ -58,7 +58,7 @@ def test_a_superuser_who_is_refused_gets_the_password_of_the_secret_and_pods_res
     assert "login refused" not in str(status)
 
 
-def test_pods_that_have_the_flag_or_go_are_left_alone() -> None:
+def test_flagged_or_terminating_pods_are_left_alone() -> None:
     _, made = refused(LEADER.but(flagged=True), REPLICA, TERMINATING)
     assert effects(made, "pod logins") == ["set the password of role/postgres in Pod/acid-demo-0", FLAGS[1]]
 
@@ -89,7 +89,7 @@ def test_a_lost_secret_is_made_first_and_no_unsaved_password_is_used() -> None:
 
 
 def replication(password: str | None, members: Sequence[One] = (LEADER, REPLICA), **more: Any) -> list[str]:
-    """``password`` is what the database has for ``standby``."""
+    """Return a cluster whose database has ``password`` for ``standby``."""
     found = {"postgres": PASSWORD, "standby": password}
     known = {
         name: RoleFacts(

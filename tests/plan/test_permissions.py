@@ -18,7 +18,7 @@ STREAMS = {"streams": [{"applicationId": "app", "database": "shop", "tables": {"
 
 
 @pytest.mark.parametrize("kind", ["Pod", "StatefulSet", "PersistentVolumeClaim"])
-def test_nothing_is_planned_without_a_look_at_members_and_data(kind: str) -> None:
+def test_nothing_is_planned_without_reading_members_and_data(kind: str) -> None:
     seen = replace(observed([LEADER, REPLICA]), unread={kind: WHY})
     made = without_rights(seen)
     assert made is not None
@@ -26,7 +26,7 @@ def test_nothing_is_planned_without_a_look_at_members_and_data(kind: str) -> Non
 
 
 def test_a_deletion_waits_for_the_same_rights() -> None:
-    """Without them a cluster would look as if it had gone."""
+    """Without them, a cluster would appear deleted."""
     deleted = {"deletionTimestamp": "2026-03-02T11:59:00Z", "finalizers": ["postgres-operator.acid.zalan.do"]}
     seen = replace(observed([LEADER], without="everything", metadata=deleted), unread={"Pod": WHY})
     now = datetime.combine(date(2026, 3, 2), time(12), UTC)

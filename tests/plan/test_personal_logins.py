@@ -1,4 +1,4 @@
-"""Answers to people who ask for a login of their own. It is 2 March 2026, noon."""
+"""Responses to requests for a personal login. It is 2 March 2026, noon."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_rights_follow_from_the_teams_or_from_those_on_the_manifest(
     ]
 
 
-def test_the_yes_comes_when_the_database_has_the_verifier() -> None:
+def test_approval_follows_once_the_database_has_the_verifier() -> None:
     known = RoleFacts("login:ann", frozenset({"LOGIN"}), Verifier(TEXT))
     said = "login:ann may log in until 2026-03-02T12:59:30Z; in no team: ask for roles that you need"
     assert answers(ANN, roles=(known,)) == [f"answer ann: Approved on CertificateSigningRequest/r1 ({said})"]
@@ -79,12 +79,12 @@ def test_of_two_requests_the_newer_counts() -> None:
 
 
 def test_leaving_the_team_revokes_admin() -> None:
-    former = RoleFacts(
+    previous = RoleFacts(
         "login:ann", frozenset({"LOGIN", "SUPERUSER"}), member_of=(Membership("admin"), Membership("own"))
     )
     cluster = make_cluster([LEADER])
     observed = replace(
-        cluster.observed, logins=(ANN,), catalogs=Catalogs(180000, {"admin": ADMIN, "login:ann": former})
+        cluster.observed, logins=(ANN,), catalogs=Catalogs(180000, {"admin": ADMIN, "login:ann": previous})
     )
     (step,) = (step for step in plan_cluster(replace(cluster, observed=observed)).steps if "login:ann" in step.subject)
     assert (step.superuser, step.group, step.taken) == (False, "", "admin")  # type: ignore[attr-defined]

@@ -48,7 +48,7 @@ def test_an_external_edit_is_reverted() -> None:
     ],
     ids=str,
 )
-def test_what_kubernetes_does_not_change_in_place(around: dict[str, Any], field: str) -> None:
+def test_fields_that_kubernetes_does_not_change_in_place(around: dict[str, Any], field: str) -> None:
     made = plan([LEADER, REPLICA], **around)
     assert lines(made, "pods") == [
         f"delete StatefulSet/acid-demo, its pods keep running ({field} changed, which Kubernetes allows only for a new "
@@ -67,7 +67,7 @@ def test_sizes_are_compared_as_numbers() -> None:
 
 
 def test_the_digest_of_the_template_is_on_every_pod() -> None:
-    """It says the same for what needs no new pod, and something else for what does."""
+    """The digest changes only for changes that need a new pod."""
 
     def digest(**spec: Any) -> str:
         template = make_cluster([LEADER], spec=spec).statefulset["spec"]["template"]

@@ -62,7 +62,7 @@ def test_another_change_takes_the_annotations_along() -> None:
     assert step.manifest["spec"]["template"]["metadata"]["annotations"] == {"stage": "test"}
 
 
-def test_an_annotation_that_is_no_longer_wanted_goes() -> None:
+def test_an_obsolete_annotation_is_removed() -> None:
     """It is removed from the pods too, and foreign annotations stay."""
     first = make_cluster([LEADER], spec={**POOLED, "podAnnotations": {"stage": "test"}}, was=POOLED, extra=[pod()])
     world = World(first.observed, first.postgresql, first.config, first.now)

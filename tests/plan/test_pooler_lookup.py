@@ -1,4 +1,4 @@
-"""Where the poolers' lookup function is wanted, and what is done about it."""
+"""The databases that need the poolers' lookup function, and the steps that create it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pgherd.plan.databases.sql_steps import InstallLookup
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS
 
-WANTED = DesiredLookup("pooler", "pooler")
+DESIRED = DesiredLookup("pooler", "pooler")
 FUNCTION = FunctionFacts(
     language="sql",
     source=pooler_lookup.SOURCE,
@@ -54,7 +54,7 @@ def test_no_pooler_needs_no_function() -> None:
     "spec", [{"enableConnectionPooler": True}, {"enableReplicaConnectionPooler": True}, {"connectionPooler": {}}]
 )
 def test_either_pooler_needs_it(spec: dict[str, object]) -> None:
-    assert desired_lookup(context(spec)) == WANTED
+    assert desired_lookup(context(spec)) == DESIRED
 
 
 def test_schema_and_user_of_the_manifest_and_of_the_options() -> None:
@@ -63,7 +63,7 @@ def test_schema_and_user_of_the_manifest_and_of_the_options() -> None:
     assert desired_lookup(context(asked, options)) == DesiredLookup("lookup_1", "front")
     assert desired_lookup(context({"connectionPooler": {}}, options)) == DesiredLookup("opt", "door")
     # A user of the system may not be claimed, here as everywhere (spec api Q18).
-    assert desired_lookup(context({"connectionPooler": {"user": "postgres"}})) == WANTED
+    assert desired_lookup(context({"connectionPooler": {"user": "postgres"}})) == DESIRED
 
 
 @pytest.mark.parametrize("schema", ["a-b", "1a", 'a"; DROP', "x" * 64, "pg_mine", "ä", "a b"])
@@ -77,7 +77,7 @@ def test_installed_where_it_is_missing_and_left_alone_where_it_is() -> None:
     found = catalogs(
         {"b": Contents(LookupFacts()), "a": Contents(LookupFacts(schema=False)), "c": Contents(INSTALLED)}, "pooler"
     )
-    assert list(lookup_changes(WANTED, found)) == [
+    assert list(lookup_changes(DESIRED, found)) == [
         install("a", "the function does not exist"),
         install("b", "the function does not exist"),
     ]
@@ -96,36 +96,36 @@ def test_installed_where_it_is_missing_and_left_alone_where_it_is() -> None:
 )
 def test_one_that_differs_is_replaced(found: FunctionFacts, problem: str) -> None:
     contents: dict[str, Contents | Unknown] = {"a": Contents(LookupFacts(True, found))}
-    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem)]
+    assert list(lookup_changes(DESIRED, catalogs(contents, "pooler"))) == [install("a", problem)]
 
 
 @pytest.mark.parametrize("found", [replace(FUNCTION, trusted=False), replace(FUNCTION, signature="other -> text")])
 def test_one_that_is_not_the_operators_is_dropped_first(found: FunctionFacts) -> None:
     contents: dict[str, Contents | Unknown] = {"a": Contents(LookupFacts(True, found))}
     problem = "the existing function with this name is not the operator's"
-    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem, drop_first=True)]
+    assert list(lookup_changes(DESIRED, catalogs(contents, "pooler"))) == [install("a", problem, drop_first=True)]
 
 
 def test_schema_that_the_role_may_not_use() -> None:
     contents: dict[str, Contents | Unknown] = {"a": Contents(LookupFacts(False, FUNCTION))}
     problem = "the pooler's role may not call the function"
-    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [install("a", problem)]
+    assert list(lookup_changes(DESIRED, catalogs(contents, "pooler"))) == [install("a", problem)]
 
 
 def test_database_that_refuses_connections_holds_back_only_itself() -> None:
     contents: dict[str, Contents | Unknown] = {"a": Unknown("no route"), "b": Contents(LookupFacts())}
-    assert list(lookup_changes(WANTED, catalogs(contents, "pooler"))) == [
+    assert list(lookup_changes(DESIRED, catalogs(contents, "pooler"))) == [
         Blocked("the poolers' lookup function in database/a", "no route", read_again=True),
         install("b", "the function does not exist"),
     ]
 
 
-def test_role_that_is_not_there_yet() -> None:
+def test_role_that_does_not_exist_yet() -> None:
     found = catalogs({"a": Contents(LookupFacts())})
-    assert list(lookup_changes(WANTED, found)) == [
+    assert list(lookup_changes(DESIRED, found)) == [
         Blocked("the poolers' lookup function", "role pooler does not exist yet", read_again=True)
     ]
-    assert list(lookup_changes(WANTED, found, role_comes=True)) == [install("a", "the function does not exist")]
+    assert list(lookup_changes(DESIRED, found, role_comes=True)) == [install("a", "the function does not exist")]
 
 
 def test_role_before_function_before_pooler() -> None:

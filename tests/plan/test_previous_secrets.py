@@ -38,8 +38,8 @@ def context(**spec: Any) -> Context:
     return Context(postgresql=parse_postgresql(manifest(**spec)), config=RENAMED)
 
 
-def test_the_pod_template_tells_the_former_names() -> None:
-    """The superuser's name stands in the name of its Secret twice: ``postgres`` and ``postgresql``."""
+def test_the_pod_template_gives_the_previous_names() -> None:
+    """The superuser's name appears twice in the name of its Secret: ``postgres`` and ``postgresql``."""
     caches, statefulset = Caches(), observed([LEADER]).statefulset
     assert statefulset is not None
     caches.store(STATEFUL_SETS).put(statefulset)

@@ -1,4 +1,4 @@
-"""Publications of change data capture: which are wanted, and what is done about them."""
+"""Publications for change data capture: the desired ones and the resulting steps."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ EVENT = {"eventType": "stream-type-a"}
 ORDERS = frozenset({("public", "orders")})
 BOTH = frozenset({"insert", "update"})
 NAME = "fes_foo_app_1"
-WANTED = {"foo": {NAME: ORDERS}}
+DESIRED = {"foo": {NAME: ORDERS}}
 
 
 def streams(*entries: dict[str, Any], installed: bool = True, left: bool = False) -> Context:
@@ -56,7 +56,7 @@ def test_publications_are_not_read_without_the_crd_or_without_streams() -> None:
 
 
 def test_missing_one_is_created() -> None:
-    assert list(publication_changes(WANTED, catalogs(foo=Contents(), other=Contents()))) == [
+    assert list(publication_changes(DESIRED, catalogs(foo=Contents(), other=Contents()))) == [
         CreatePublication(
             reason="it does not exist, and spec.streams needs it",
             database="foo",
@@ -66,8 +66,10 @@ def test_missing_one_is_created() -> None:
     ]
 
 
-def test_one_as_wanted_is_left_alone() -> None:
-    assert list(publication_changes(WANTED, catalogs(foo=Contents(None, {NAME: PublicationFacts(ORDERS, BOTH)})))) == []
+def test_an_up_to_date_publication_is_left_alone() -> None:
+    assert (
+        list(publication_changes(DESIRED, catalogs(foo=Contents(None, {NAME: PublicationFacts(ORDERS, BOTH)})))) == []
+    )
 
 
 def test_other_tables_or_kinds_of_change_are_put_right() -> None:
@@ -78,21 +80,21 @@ def test_other_tables_or_kinds_of_change_are_put_right() -> None:
         tables=(("public", "orders"),),
     )
     for found in (PublicationFacts(frozenset(), BOTH), PublicationFacts(ORDERS, BOTH | {"delete"})):
-        assert list(publication_changes(WANTED, catalogs(foo=Contents(None, {NAME: found})))) == [expected]
+        assert list(publication_changes(DESIRED, catalogs(foo=Contents(None, {NAME: found})))) == [expected]
 
 
 def test_one_without_its_stream_is_dropped() -> None:
     found = Contents(None, {"fes_foo_gone": PublicationFacts(ORDERS, BOTH), NAME: PublicationFacts(ORDERS, BOTH)})
     dropped = DropPublication(reason="spec.streams no longer needs it", database="foo", name="fes_foo_gone")
-    assert list(publication_changes(WANTED, catalogs(foo=found))) == [dropped]
+    assert list(publication_changes(DESIRED, catalogs(foo=found))) == [dropped]
     assert len(list(publication_changes({}, catalogs(foo=found)))) == 2
 
 
-def test_database_that_is_not_there_or_not_readable() -> None:
-    assert list(publication_changes(WANTED, catalogs())) == [
+def test_missing_or_unreadable_database() -> None:
+    assert list(publication_changes(DESIRED, catalogs())) == [
         Blocked(f"publication {NAME}", "database foo does not exist", read_again=True)
     ]
-    assert list(publication_changes(WANTED, catalogs(foo=Unknown("no route"), bar=Unknown("no route")))) == [
+    assert list(publication_changes(DESIRED, catalogs(foo=Unknown("no route"), bar=Unknown("no route")))) == [
         Blocked(f"publication {NAME}", "no route", read_again=True)
     ]
 
@@ -110,7 +112,7 @@ def slots(seen: Catalogs | Unknown, *, installed: bool = True, **around: Any) ->
     return patch.get("slots")
 
 
-def test_slot_comes_after_its_publication() -> None:
+def test_a_slot_is_created_after_its_publication() -> None:
     there = catalogs(foo=Contents(None, {NAME: PublicationFacts(ORDERS, BOTH)}))
     assert slots(there) == SLOT
     assert slots(catalogs(foo=Contents())) is None
@@ -125,7 +127,7 @@ def test_slot_without_a_consumer_is_not_made() -> None:
     assert slots(NOT_ASKED, options={"enable_database_access": False}) is None
 
 
-def test_a_slot_goes_after_its_publication() -> None:
+def test_a_slot_is_removed_after_its_publication() -> None:
     """The record of slots tells that there may be one."""
     world = make_cluster([LEADER], spec={}, dynamic={"slots": SLOT})
     ctx = replace(world.context, event_streams_installed=True, stream_slots_left=True)
@@ -141,7 +143,7 @@ def test_slots_of_a_person_do_not_wait() -> None:
     assert slots(Unknown("no route to host"), spec={"patroni": {"slots": mine}}) == mine
 
 
-def test_slot_that_is_there_stays_whatever_can_be_seen() -> None:
+def test_an_existing_slot_stays_even_if_catalogs_are_unknown() -> None:
     world = make_cluster([LEADER], spec={"streams": [stream()]}, dynamic={"slots": SLOT})
     effective = {"slots": SLOT}
     assert in_time(world, {}, effective) == {}

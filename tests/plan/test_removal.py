@@ -46,7 +46,7 @@ def test_a_typing_error_removes_nothing(spec: dict[str, Any]) -> None:
     assert gone({**DROP, **spec}) == Left()
 
 
-def test_roles_are_dropped_after_the_database_that_goes() -> None:
+def test_roles_are_dropped_after_the_removed_database() -> None:
     cluster = make_cluster([LEADER], spec=DROP)
     owner = RoleFacts("shop_owner", frozenset(), owns_in=frozenset({"postgres", "shop"}))
     login = RoleFacts("app", frozenset({"LOGIN"}))
@@ -82,7 +82,7 @@ def test_no_role_goes_while_its_other_sources_are_unknown(facts: dict[str, Any],
 
 
 def test_a_role_that_now_belongs_to_the_configuration_is_forgotten() -> None:
-    """Else a Secret that is missing for a moment would have it dropped, years later."""
+    """Otherwise a briefly missing Secret could cause it to be dropped years later."""
     cluster = make_cluster([LEADER], spec=DROP)
     roles = {"app": InfrastructureRole(password=Secret("x"))}
     context = replace(cluster.context, declared=Declared(roles=frozenset({"app", "old"})), infrastructure_roles=roles)

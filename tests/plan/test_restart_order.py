@@ -79,7 +79,7 @@ def test_old_patroni_gives_no_reason() -> None:
 
 
 def test_a_standby_cluster_is_not_restarted_for_what_its_source_decides() -> None:
-    """It comes up with the larger value of its source, still pending, and would be restarted again and again."""
+    """It starts with its source's larger value, still pending, and would be restarted repeatedly."""
     assert order((DOWN,), (DOWN, DOWN_TOO), leader=MemberRole.STANDBY_LEADER) == []
     assert order((DOWN,), (UP,), (DOWN, OTHER), leader=MemberRole.STANDBY_LEADER) == ["db-1", "db-2"]
     assert order((UP,), (UP,), leader=MemberRole.STANDBY_LEADER) == ["db-1", "db-0"]

@@ -11,15 +11,17 @@ import pytest
 from operation_objects import operation
 from plan.worlds import CRASHING, LEADER, REPLICA, One, lines, plan
 
-MOMENT = "2026-03-02T10:00:00+00:00"
+TARGET_TIME = "2026-03-02T10:00:00+00:00"
 ZERO, NAME = "acid-demo-0", "wish"
 KEPT = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
 
 
-def steps(members: list[One], status: Mapping[str, Any] | None = None, at: str = MOMENT, **around: Any) -> list[str]:
+def steps(
+    members: list[One], status: Mapping[str, Any] | None = None, at: str = TARGET_TIME, **around: Any
+) -> list[str]:
     """The lines of the operation, without the waits."""
-    wish = operation("Restore", NAME, status=status, at=at)
-    made = lines(plan(members, **{"extra": [wish], **around}), "operations")
+    request = operation("Restore", NAME, status=status, at=at)
+    made = lines(plan(members, **{"extra": [request], **around}), "operations")
     return [line for line in made if not line.startswith("wait")]
 
 
@@ -47,17 +49,17 @@ def test_without_a_server_that_starts_the_member_with_the_last_rows_restores() -
     written, *asked = steps([DOWN, DOWN])
     assert "Running" in written
     assert [line.partition(" (")[0] for line in asked] == [
-        f"check whether the data of {MOMENT} can be restored in {member}" for member in (ZERO, "acid-demo-1")
+        f"check whether the data of {TARGET_TIME} can be restored in {member}" for member in (ZERO, "acid-demo-1")
     ]
     written, started = steps([ends(DOWN, "1"), ends(DOWN, "2")], begun(FIND))
     assert "Running" in written
-    assert started.startswith(f"restore the data of {MOMENT} in acid-demo-1, next to the current data (")
+    assert started.startswith(f"restore the data of {TARGET_TIME} in acid-demo-1, next to the current data (")
     assert not any("restore the data" in line for line in steps([ends(DOWN, "1"), DOWN], begun(FIND)))
     assert any("Pending" in line for line in steps([REPLICA.but(state="starting")]))
 
 
 def ends(member: One, wal: str) -> One:
-    """It has reported how far its data go."""
+    """Return a member that has reported the end of its data."""
     report = {"operation": f"{NAME}-first", "phase": "done", "message": "nothing is in the way", "wal": wal}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
 
@@ -69,7 +71,7 @@ def test_without_a_container_that_runs_the_way_to_a_new_cluster_is_named() -> No
 
 
 def prepared(member: One, identifier: str = "8") -> One:
-    """It has reported that the data of the moment are ready."""
+    """Return a member that has reported that the restored data is ready."""
     report = {"operation": NAME, "phase": "ready", "message": "the data is ready"}
     kept = {"version": "18", "identifier": identifier}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report), "pgherd.io/former-data": json.dumps(kept)})
@@ -83,7 +85,7 @@ def test_the_restored_data_lead_once_the_store_names_them() -> None:
     status["steps"][2]["before"] = {"member": ZERO, "version": "18", "identifier": "8"}
     assert any("return to the data" in line for line in steps([prepared(DOWN), DOWN], status))
     (written,) = steps([prepared(LEADER, "7"), DOWN], status)
-    assert written.endswith(f"(restored to {MOMENT}; acid-demo-1 is copying the data)")
+    assert written.endswith(f"(restored to {TARGET_TIME}; acid-demo-1 is copying the data)")
     (written,) = steps([prepared(LEADER, "7"), REPLICA], status)
     assert "Succeeded" in written
 
@@ -116,7 +118,7 @@ def test_a_spare_does_not_return_but_is_removed() -> None:
 def test_the_primary_restores_beside_the_data_that_serve() -> None:
     written, started = steps([LEADER, REPLICA])
     assert "Running" in written
-    assert started.startswith(f"restore the data of {MOMENT} in {ZERO}, next to the current data, then swap them")
+    assert started.startswith(f"restore the data of {TARGET_TIME} in {ZERO}, next to the current data, then swap them")
 
 
 @pytest.mark.parametrize(
@@ -127,7 +129,7 @@ def test_the_primary_restores_beside_the_data_that_serve() -> None:
         ([LEADER], {"spec": {"standby": {"standby_host": "there"}}}, "a standby cluster has the data of its source"),
     ],
 )
-def test_what_cannot_be_done_is_refused_before_it_begins(
+def test_an_impossible_restore_is_refused_before_it_begins(
     members: list[One], around: Mapping[str, Any], refusal: str
 ) -> None:
     (line,) = steps(members, **around)
@@ -146,12 +148,12 @@ def test_what_cannot_be_done_is_refused_before_it_begins(
         ([says(REPLICA, "check", "it restores"), LEADER], begun(FIRST, since="11:50:00"), "Failed"),
     ],
 )
-def test_how_far_it_is_stands_on_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
+def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
     assert f"set the phase to {expected} " in steps(members, status)[0]
 
 
 def test_it_is_not_done_again_when_the_pod_that_restored_is_recreated() -> None:
-    """With the pod goes what it said. That it keeps the former data is told by the next one."""
+    """The report is lost with the pod. The next pod reports that it keeps the previous data."""
     status = begun(FIRST, SECOND, since="11:40:00")
     (written,) = steps([LEADER.but(annotations=KEPT), CRASHING], status)
     assert written.endswith("(the cluster runs on the restored data; acid-demo-1 is copying the data)")
@@ -190,10 +192,10 @@ def test_going_back_is_over_when_the_data_are_in_their_place() -> None:
         "startTime": "2026-03-02T11:59:50Z",
         "before": before,
     }
-    wish = operation("Revert", NAME, status={"phase": "Running", "steps": [running]})
+    request = operation("Revert", NAME, status={"phase": "Running", "steps": [running]})
 
     def told(annotations: Mapping[str, str]) -> str:
-        made = plan([LEADER.but(annotations=annotations), REPLICA], extra=[wish])
+        made = plan([LEADER.but(annotations=annotations), REPLICA], extra=[request])
         return " ".join(lines(made, "operations"))
 
     assert "return to the data" in told(KEPT)

@@ -80,7 +80,7 @@ def test_names_of_the_system_are_not_for_the_manifest(name: str) -> None:
 def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
     found = desired_roles(context({"users": {name: [], "good.name-1_2": []}}))
     assert [fault.path for fault in found.faults] == [f"spec.users.{name}"]
-    assert found.faults[0].cure
+    assert found.faults[0].fix
     assert set(found.roles) == {"good.name-1_2", "postgres", "standby"}
 
 
@@ -213,8 +213,8 @@ def test_password_that_is_a_verifier_is_not_converted() -> None:
 
 
 def test_missing_flags_are_added_and_only_denied_ones_removed() -> None:
-    wanted = replace(FOO, flags=frozenset({"LOGIN", "CREATEDB", "NOINHERIT", "NOSUPERUSER"}))
-    (step,) = role_changes(one(wanted), catalogs(FOO_THERE))
+    desired = replace(FOO, flags=frozenset({"LOGIN", "CREATEDB", "NOINHERIT", "NOSUPERUSER"}))
+    (step,) = role_changes(one(desired), catalogs(FOO_THERE))
     assert isinstance(step, AlterRole)
     assert step.flags == ("CREATEDB", "NOINHERIT")
     assert step.password is None
@@ -226,29 +226,29 @@ def test_a_group_role_keeps_the_login_that_a_user_gave() -> None:
 
 
 def test_administrator() -> None:
-    wanted = one(replace(FOO, admin="admin"))
+    desired = one(replace(FOO, admin="admin"))
     grant = GrantMembership(
         reason="members of admin may grant foo to others (enable_admin_role_for_users)",
         role="admin",
         group="foo",
         admin=True,
     )
-    assert list(role_changes(wanted, catalogs(FOO_THERE, ADMIN))) == [grant]
+    assert list(role_changes(desired, catalogs(FOO_THERE, ADMIN))) == [grant]
     plain = replace(ADMIN, member_of=(Membership("foo"),))
-    assert list(role_changes(wanted, catalogs(FOO_THERE, plain))) == [grant]
+    assert list(role_changes(desired, catalogs(FOO_THERE, plain))) == [grant]
     full = replace(ADMIN, member_of=(Membership("foo", admin=True),))
-    assert list(role_changes(wanted, catalogs(FOO_THERE, full))) == []
+    assert list(role_changes(desired, catalogs(FOO_THERE, full))) == []
     inside = replace(FOO_THERE, member_of=(Membership("admin"),))
-    assert list(role_changes(wanted, catalogs(inside, ADMIN))) == []
-    assert list(role_changes(wanted, catalogs(FOO_THERE))) == [
+    assert list(role_changes(desired, catalogs(inside, ADMIN))) == []
+    assert list(role_changes(desired, catalogs(FOO_THERE))) == [
         Blocked("make role/admin administrator of role/foo", "role admin does not exist", read_again=True)
     ]
 
 
 def test_membership_unties_a_circle_first() -> None:
-    wanted = one(replace(FOO, member_of=("admin",), admin="admin"))
+    desired = one(replace(FOO, member_of=("admin",), admin="admin"))
     around = replace(ADMIN, member_of=(Membership("foo", admin=True),))
-    assert list(role_changes(wanted, catalogs(FOO_THERE, around))) == [
+    assert list(role_changes(desired, catalogs(FOO_THERE, around))) == [
         RevokeMembership(
             reason="foo must be a member of admin, and memberships cannot be circular", role="admin", group="foo"
         ),
@@ -272,8 +272,8 @@ def test_longer_circles_are_not_tried() -> None:
 
 
 def test_membership_in_what_does_not_exist_is_reported() -> None:
-    wanted = one(replace(FOO, member_of=("ghost",)))
-    assert list(role_changes(wanted, catalogs(FOO_THERE))) == [
+    desired = one(replace(FOO, member_of=("ghost",)))
+    assert list(role_changes(desired, catalogs(FOO_THERE))) == [
         Blocked("make role/foo member of role/ghost", "role ghost does not exist", read_again=True)
     ]
 
@@ -286,7 +286,7 @@ def test_groups_may_be_created_in_the_same_pass() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wanted", "stored", "same"),
+    ("desired", "stored", "same"),
     [
         ({"work_mem": "1GB"}, {"work_mem": "1GB", "log_statement": "all"}, True),
         ({"work_mem": "'1GB'"}, {"work_mem": "1GB"}, True),
@@ -297,11 +297,11 @@ def test_groups_may_be_created_in_the_same_pass() -> None:
         ({"search_path": ""}, {"search_path": '""'}, True),
     ],
 )
-def test_settings(wanted: dict[str, str], stored: dict[str, str], same: bool) -> None:
-    steps = list(role_changes(one(replace(FOO, settings=wanted)), catalogs(replace(FOO_THERE, settings=stored))))
+def test_settings(desired: dict[str, str], stored: dict[str, str], same: bool) -> None:
+    steps = list(role_changes(one(replace(FOO, settings=desired)), catalogs(replace(FOO_THERE, settings=stored))))
     expected = [
         SetRoleSetting(reason="it differs, and spec.users names it", role="foo", setting=name, value=value)
-        for name, value in wanted.items()
+        for name, value in desired.items()
     ]
     assert steps == ([] if same else expected)
 
@@ -309,8 +309,8 @@ def test_settings(wanted: dict[str, str], stored: dict[str, str], same: bool) ->
 def test_rotated_login_gets_the_settings_of_its_model() -> None:
     model = replace(FOO_THERE, settings={"work_mem": "1GB"})
     rotated = replace(FOO, name="foo261124", member_of=("foo",), like="foo")
-    wanted = DesiredRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
-    steps = list(role_changes(wanted, catalogs(model)))
+    desired = DesiredRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
+    steps = list(role_changes(desired, catalogs(model)))
     assert steps[1:] == [
         GrantMembership(reason="it is the rotated login of foo", role="foo261124", group="foo"),
         SetRoleSetting(reason="it differs, and role foo has it", role="foo261124", setting="work_mem", value="1GB"),

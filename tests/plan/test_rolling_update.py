@@ -17,9 +17,9 @@ from pgherd.plan.steps import Apply
 from plan.worlds import (
     ABSENT,
     CRASHING,
-    FORMER,
     LEADER,
     MEMBERS,
+    PREVIOUS,
     REPLICA,
     STANDBY_LEADER,
     STARTING,
@@ -33,7 +33,7 @@ from plan.worlds import (
 )
 
 GO_ON = "wait (the rolling update continues when all members are healthy)"
-OLD = {"template": FORMER}
+OLD = {"template": PREVIOUS}
 
 
 def rolling(*members: One, **around: Any) -> list[str]:
@@ -41,7 +41,7 @@ def rolling(*members: One, **around: Any) -> list[str]:
 
 
 def test_a_pod_that_is_recreated_later_tells_what_changed() -> None:
-    """The StatefulSet keeps it while pods of the former template are left."""
+    """The StatefulSet keeps it while pods of the previous template remain."""
     before, after = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))
     first = make_cluster([LEADER, REPLICA], spec=after, was=before)
     change = {"pgherd.io/template-change": "container postgres: resources"}
@@ -73,7 +73,7 @@ def test_leader_last_and_only_after_handing_over() -> None:
     ]
 
 
-def test_former_leader_is_recreated_as_a_replica() -> None:
+def test_previous_leader_is_recreated_as_a_replica() -> None:
     assert rolling(REPLICA.but(**OLD), LEADER) == ["recreate Pod/acid-demo-0 (the pod template changed)", GO_ON]
 
 
@@ -81,14 +81,14 @@ STRICT: dict[str, Any] = {"spec": {"patroni": {"synchronous_mode": True, "synchr
 
 
 def test_the_only_standby_of_a_strict_cluster_costs_all_writes_meanwhile() -> None:
-    """PostgreSQL commits nothing until it is back. The plan says so, for a new pod and for a restart."""
+    """PostgreSQL commits nothing until it is back. The plan reports this, for a new pod and for a restart."""
     stops = "restart of the only standby: writes wait for it (synchronous_mode_strict)"
     pending = (("max_connections", "100", "200"),)
 
     def impacts(*members: One, **around: Any) -> list[str]:
         return [str(step.impact) for step in plan(members, **around).effects]
 
-    for changed in ({"template": FORMER}, {"pending": pending}):
+    for changed in ({"template": PREVIOUS}, {"pending": pending}):
         assert impacts(LEADER, SYNC.but(**changed), **STRICT) == [stops]
         assert impacts(LEADER, SYNC.but(**changed), REPLICA, **STRICT) == ["restart of a replica"]
         assert impacts(LEADER, SYNC.but(**changed), REPLICA.but(tags={"nosync": True}), **STRICT) == [stops]
@@ -113,7 +113,7 @@ def test_one_member_is_recreated_in_place() -> None:
     ("other", "why"),
     [
         (REPLICA.but(state="starting"), "acid-demo-2 is not healthy"),
-        (REPLICA.but(state="starting", template=FORMER), None),
+        (REPLICA.but(state="starting", template=PREVIOUS), None),
         (STARTING, "acid-demo-2 is not healthy"),
         (CRASHING, "acid-demo-2 is not healthy (container postgres: CrashLoopBackOff: back-off)"),
         (TERMINATING, "acid-demo-2 is terminating"),
@@ -124,7 +124,7 @@ def test_one_member_is_recreated_in_place() -> None:
     ],
     ids=str,
 )
-def test_no_healthy_copy_goes_while_another_one_is_not_well(other: One, why: str | None) -> None:
+def test_no_healthy_copy_is_removed_while_another_is_unhealthy(other: One, why: str | None) -> None:
     """An outdated unhealthy one goes itself; in all other cases the healthy ones stay."""
     told = rolling(LEADER.but(**OLD), REPLICA.but(**OLD), other, spec={"numberOfInstances": 3})
     if why is None:
@@ -148,7 +148,7 @@ def test_an_unhealthy_leader_keeps_the_only_healthy_copy() -> None:
     ]
 
 
-def test_without_a_leader_no_healthy_copy_goes() -> None:
+def test_without_a_leader_no_healthy_copy_is_removed() -> None:
     assert rolling(REPLICA.but(**OLD), REPLICA.but(**OLD)) == [
         GO_ON,
         "recreate Pod/acid-demo-0 (the pod template changed) is held back: the cluster has no leader",
@@ -156,7 +156,7 @@ def test_without_a_leader_no_healthy_copy_goes() -> None:
 
 
 def test_a_stuck_roll_is_repaired_by_a_corrected_template() -> None:
-    """The replica that came up broken is outdated again, and goes although it is not healthy."""
+    """The replica that came up broken is outdated again, and is recreated although it is unhealthy."""
     broken = CRASHING.but(**OLD)
     assert rolling(LEADER, broken) == ["recreate Pod/acid-demo-1 (the pod template changed)", GO_ON]
     # But never a second one while the first has not shown that the template is good.
@@ -167,7 +167,7 @@ def test_a_stuck_roll_is_repaired_by_a_corrected_template() -> None:
     ]
 
 
-def test_unknown_patroni_spares_whatever_runs() -> None:
+def test_unknown_patroni_spares_all_running_pods() -> None:
     assert rolling(LEADER.but(**OLD), REPLICA.but(**OLD), patroni="no route to host") == [
         GO_ON,
         "recreate Pod/acid-demo-0 (the pod template changed) is held back: "
@@ -213,7 +213,7 @@ def test_synchronous_standby_takes_over() -> None:
 STANDBY = {"standby": {"standby_host": "10.9.9.9"}, "patroni": {"synchronous_mode": True}}
 
 
-def test_standby_cluster_hands_over_whatever_its_synchronous_mode() -> None:
+def test_standby_cluster_switches_over_in_any_synchronous_mode() -> None:
     """Patroni keeps no synchronous standbys in a standby cluster."""
     told = rolling(STANDBY_LEADER.but(**OLD), REPLICA, spec=STANDBY)
     assert told[0].startswith("switch over from acid-demo-0 to acid-demo-1 ")
@@ -248,7 +248,7 @@ def test_pods_of_another_operator_are_taken_as_they_are() -> None:
     ],
     ids=["not written", "not seen by its controller", "missing", "about to be replaced", "edited externally"],
 )
-def test_no_pod_goes_before_its_new_template_is_in_force(around: dict[str, Any]) -> None:
+def test_no_pod_is_recreated_before_its_new_template_is_in_force(around: dict[str, Any]) -> None:
     """It might come back from the old one, or not at all."""
     waits = ["wait (pods are recreated once the StatefulSet has the new template)"]
     assert rolling(LEADER.but(**OLD), REPLICA.but(**OLD), **around) == waits
@@ -268,7 +268,7 @@ def test_nothing_changes_before_a_missing_object_exists() -> None:
     assert f"the new pod template is held back: {MISSING}" in lines(plan_cluster(waiting), "pods")
 
 
-def test_no_pod_goes_while_an_object_is_missing_that_its_successor_needs() -> None:
+def test_no_pod_is_recreated_while_its_successor_lacks_an_object() -> None:
     cluster = make_cluster([LEADER, REPLICA.but(**OLD)])
     waiting = replace(cluster, observed=replace(cluster.observed, named=NamedObjects(missing=MISSING)))
     assert lines(plan_cluster(waiting), *MEMBERS) == [

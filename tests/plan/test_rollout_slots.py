@@ -16,7 +16,7 @@ from pgherd.facts.rollout_slots import ROLLOUT_SLOT, rollout_slots
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status
-from plan.worlds import FORMER, LEADER, NOW, REPLICA, One, effects, make_cluster
+from plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, effects, make_cluster
 
 FIRST = "other clusters roll out the operator change first; pgherd now acid-d skips the wait"
 MORE = (("max_connections", "100", "200"),)
@@ -39,7 +39,7 @@ def cluster(
     return decoding.decode(PostgresqlResource, msgspec.json.encode(body))
 
 
-def test_as_many_clusters_have_their_turn_as_the_option_says() -> None:
+def test_the_option_limits_the_number_of_rollout_slots() -> None:
     known = rollout_slots([cluster("acid-a"), cluster("acid-b"), cluster("acid-c", turn=False)], NOW)
     assert known.before(Key("n", "acid-d"), 2) == FIRST
     assert known.before(Key("n", "acid-d"), 3) == ""
@@ -47,7 +47,7 @@ def test_as_many_clusters_have_their_turn_as_the_option_says() -> None:
     assert known.before(Key("n", "acid-a"), 2) == "", "who has begun goes on"
 
 
-def test_one_that_does_not_get_well_stops_the_others_and_is_named() -> None:
+def test_a_cluster_that_stays_unhealthy_stops_the_others_and_is_named() -> None:
     resources = [cluster("acid-a", degraded_for=timedelta(minutes=6)), cluster("acid-b", turn=False)]
     known = rollout_slots(resources, NOW)
     why = known.before(Key("n", "acid-d"), 3)
@@ -68,7 +68,7 @@ def test_a_manifest_change_needs_no_slot() -> None:
 CHANGES: dict[str, tuple[list[One], dict[str, Any]]] = {
     "another template": ([LEADER, REPLICA], {"options": {"spilo_runasuser": 101}, "had": {}}),
     "another image": ([LEADER, REPLICA], {"options": {"docker_image": "new:1"}, "had": {}}),
-    "outdated pods": ([LEADER, REPLICA.but(template=FORMER)], {}),
+    "outdated pods": ([LEADER, REPLICA.but(template=PREVIOUS)], {}),
     "a restart": ([LEADER, REPLICA.but(pending=MORE)], {}),
     "another pooler": (
         [LEADER],
@@ -108,7 +108,7 @@ def test_a_statefulset_that_has_to_be_replaced_waits_with_its_template() -> None
     assert effects(plan_cluster(waiting)) == []
 
 
-def test_quiet_changes_need_no_turn() -> None:
+def test_quiet_changes_need_no_slot() -> None:
     made = make_cluster(
         [LEADER, REPLICA], options={"inherited_annotations": ["a"]}, had={}, metadata={"annotations": {"a": "b"}}
     )

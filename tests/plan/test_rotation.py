@@ -24,13 +24,13 @@ from plan.worlds import LEADER, NOW, REPLICA, decoded, lines, make_cluster
 SECRET = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 APP = SECRET.format("app")
 USERS = {"users": {"app": [], "owner": [], "group": ["nologin"]}, "databases": {"shop": "owner"}}
-EVERYBODY = {"enable_password_rotation": True}
+ALL_ROLES = {"enable_password_rotation": True}
 BY_LOGIN = {"usersWithSecretRotation": ["app"]}
 IN_PLACE = {"usersWithInPlaceSecretRotation": ["app"]}
 
 
-def living(spec: dict[str, Any], **options: Any) -> World:
-    """A cluster with all its roles, in which every date is set."""
+def running(spec: dict[str, Any], **options: Any) -> World:
+    """Return a running cluster with all its roles and rotation dates."""
     cluster = make_cluster([LEADER, REPLICA], spec={**USERS, **spec}, options=options)
     world = World(cluster.observed, cluster.postgresql, cluster.config, NOW)
     world.observed = replace(world.observed, catalogs=bootstrapped(world))
@@ -65,12 +65,12 @@ def has(world: World, *roles: RoleFacts) -> None:
     world.observed = replace(world.observed, catalogs=replace(catalogs, roles=changed))
 
 
-def former(name: str, **more: Any) -> RoleFacts:
+def previous(name: str, **more: Any) -> RoleFacts:
     return RoleFacts(name, frozenset({"LOGIN", "INHERIT"}), member_of=(Membership("app"),), **more)
 
 
 def test_the_database_lets_a_new_login_in_before_the_secret_names_it() -> None:
-    world = living(BY_LOGIN)
+    world = running(BY_LOGIN)
     assert secret(world) == {"username": "app", "nextRotation": "2026-05-31T12:00:00Z"}
     has(world, replace(world.observed.catalogs.roles["app"], settings={"work_mem": "8MB"}))  # type: ignore[union-attr]
     assert happens(world, days=89) == []
@@ -86,7 +86,7 @@ def test_the_database_lets_a_new_login_in_before_the_secret_names_it() -> None:
 
 
 def test_a_role_that_keeps_its_name_gets_its_password_in_the_database_first() -> None:
-    world = living(IN_PLACE)
+    world = running(IN_PLACE)
     assert happens(world, days=91) == [
         "generate a password for role/app",
         "alter role/app: password",
@@ -95,8 +95,8 @@ def test_a_role_that_keeps_its_name_gets_its_password_in_the_database_first() ->
 
 
 def test_pods_are_marked_before_and_recreated_after_the_password_that_they_log_in_with_changed() -> None:
-    """The reference gives system roles of this list a new name, and locks its pods out (spec lifecycle W-22)."""
-    world = living({"usersWithSecretRotation": ["postgres"]})
+    """The Zalando operator renames system roles in this list, which locks its pods out (spec lifecycle W-22)."""
+    world = running({"usersWithSecretRotation": ["postgres"]})
     assert happens(world, days=91) == [
         "generate a password for role/postgres",
         "ask for a rolling update on Pod/acid-demo-0",
@@ -110,7 +110,7 @@ def test_pods_are_marked_before_and_recreated_after_the_password_that_they_log_i
 
 
 def test_pooler_pods_are_replaced_after_a_rotation_of_their_login() -> None:
-    world = living({"enableConnectionPooler": True, "usersWithSecretRotation": ["pooler"]})
+    world = running({"enableConnectionPooler": True, "usersWithSecretRotation": ["pooler"]})
     steps = happens(world, days=91)
     assert steps[-3] == f"publish the new password of login pooler260601 on Secret/{SECRET.format('pooler')}"
     assert steps[-1] == "apply Deployment/acid-demo-pooler"
@@ -120,26 +120,26 @@ def test_pooler_pods_are_replaced_after_a_rotation_of_their_login() -> None:
     ("spec", "options", "rotating"),
     [
         ({}, {}, []),
-        ({}, EVERYBODY, ["app"]),
-        ({"usersIgnoringSecretRotation": ["app"]}, EVERYBODY, []),
+        ({}, ALL_ROLES, ["app"]),
+        ({"usersIgnoringSecretRotation": ["app"]}, ALL_ROLES, []),
         ({"usersIgnoringSecretRotation": ["app"], **BY_LOGIN, **IN_PLACE}, {}, []),
         ({"usersWithSecretRotation": ["owner"]}, {}, ["owner"]),
-        ({"standby": {"standby_host": "elsewhere"}, **BY_LOGIN}, EVERYBODY, []),
+        ({"standby": {"standby_host": "elsewhere"}, **BY_LOGIN}, ALL_ROLES, []),
         (BY_LOGIN, {"enable_database_access": False}, []),
         ({"usersWithSecretRotation": ["group"]}, {}, []),
     ],
     ids=str,
 )
-def test_who_rotates(spec: dict[str, Any], options: dict[str, Any], rotating: list[str]) -> None:
-    world = living(spec, **options)
+def test_roles_that_rotate(spec: dict[str, Any], options: dict[str, Any], rotating: list[str]) -> None:
+    world = running(spec, **options)
     roles = ("app", "owner", "group", "postgres", "standby")
     assert [role for role in roles if "nextRotation" in secret(world, role)] == rotating
 
 
-def test_dates_of_the_former_operator_go_on_and_a_shorter_interval_moves_them() -> None:
-    world = living({}, **EVERYBODY)
+def test_zalando_rotation_dates_are_kept_and_a_shorter_interval_moves_them() -> None:
+    world = running({}, **ALL_ROLES)
     write(world, username="app260101", nextRotation="2026-03-05T09:30:00Z")
-    has(world, former("app260101", password_fits=True))
+    has(world, previous("app260101", password_fits=True))
     assert happens(world, days=2) == ["alter role/app260101: password"]  # its verifier is not known here
     assert happens(world, days=1)[0] == "generate a password for login app260305 of role/app"
     write(world, nextRotation="2027-03-05T09:30:00Z")
@@ -147,9 +147,9 @@ def test_dates_of_the_former_operator_go_on_and_a_shorter_interval_moves_them() 
 
 
 def test_a_role_that_rotates_no_more_gets_its_own_name_back() -> None:
-    world = living({})
+    world = running({})
     write(world, username="app260101", nextRotation="2026-04-01T00:00:00Z")
-    has(world, former("app260101"))
+    has(world, previous("app260101"))
     assert happens(world)[-3:] == [
         "generate a password for role/app",
         "alter role/app: password",
@@ -158,16 +158,16 @@ def test_a_role_that_rotates_no_more_gets_its_own_name_back() -> None:
     assert secret(world) == {"username": "app", "nextRotation": ""}
 
 
-def test_former_logins_are_dropped_after_the_retention_and_what_they_own_stays() -> None:
+def test_previous_logins_are_dropped_after_the_retention_and_their_objects_stay() -> None:
     """180 days before 2 March is 3 September."""
-    world = living(BY_LOGIN, password_rotation_user_retention=180)
+    world = running(BY_LOGIN, password_rotation_user_retention=180)
     has(
         world,
-        former("app250902", owns_in=frozenset({"shop", "postgres"})),
-        former("app250903"),
-        former("app250101", needed_in=frozenset({"shop"})),
-        RoleFacts("app250102", frozenset({"LOGIN"})),  # a person's: no member of app
-        former("app259999"),
+        previous("app250902", owns_in=frozenset({"shop", "postgres"})),
+        previous("app250903"),
+        previous("app250101", needed_in=frozenset({"shop"})),
+        RoleFacts("app250102", frozenset({"LOGIN"})),  # a personal role, not a member of app
+        previous("app259999"),
     )
     assert happens(world) == [
         "reassign objects of role/app250902 in database/postgres to role/app",
@@ -180,15 +180,15 @@ def test_former_logins_are_dropped_after_the_retention_and_what_they_own_stays()
     ]
 
 
-def test_a_role_that_never_rotated_has_no_former_logins() -> None:
-    world = living({})
-    has(world, former("app200101"))
+def test_a_role_that_never_rotated_has_no_previous_logins() -> None:
+    world = running({})
+    has(world, previous("app200101"))
     assert happens(world) == []
 
 
 def test_a_login_whose_name_is_taken_or_too_long_is_not_made() -> None:
     long = "a" * 58
-    world = living({"users": {"app": [], "app260601": [], long: []}}, **EVERYBODY)
+    world = running({"users": {"app": [], "app260601": [], long: []}}, **ALL_ROLES)
     assert [step for step in happens(world, days=91) if "app2606" in step and "generate" in step] == [
         "generate a password for login app260601260601 of role/app260601"
     ]
@@ -198,14 +198,14 @@ def test_a_login_whose_name_is_taken_or_too_long_is_not_made() -> None:
 
 
 def ask(world: World, **arguments: str) -> None:
-    wish = operation("Rotate", **arguments)
-    wish["metadata"]["namespace"] = "pg-demo"
-    world.put("PostgresOperation", decoded(wish))
+    request = operation("Rotate", **arguments)
+    request["metadata"]["namespace"] = "pg-demo"
+    world.put("PostgresOperation", decoded(request))
 
 
 def outcome(world: World) -> str:
-    (wish,) = world.observed.operations or ()
-    return f"{wish.status.phase}: {wish.status.message}"
+    (request,) = world.observed.operations or ()
+    return f"{request.status.phase}: {request.status.message}"
 
 
 @pytest.mark.parametrize(
@@ -220,14 +220,14 @@ def outcome(world: World) -> str:
     ids=str,
 )
 def test_a_person_rotates_at_once(spec: dict[str, Any], arguments: dict[str, str], expected: str) -> None:
-    world = living(spec)
+    world = running(spec)
     ask(world, **arguments)
     happens(world)
     assert outcome(world) == expected
 
 
 def test_a_second_rotation_on_one_day_makes_another_login() -> None:
-    world = living(BY_LOGIN)
+    world = running(BY_LOGIN)
     for login in ("app260302", "app260303"):
         ask(world)
         happens(world)
@@ -235,7 +235,7 @@ def test_a_second_rotation_on_one_day_makes_another_login() -> None:
 
 
 def test_an_operation_that_was_cut_off_begins_the_rotation_again_and_only_once() -> None:
-    world = living(BY_LOGIN)
+    world = running(BY_LOGIN)
     ask(world)
     written, draw = plan_cluster(world.cluster).effects
     assert written.describe().startswith("set the phase to Running")
@@ -249,9 +249,9 @@ def test_an_operation_that_was_cut_off_begins_the_rotation_again_and_only_once()
 def test_an_operator_that_dies_after_any_step_ends_where_one_that_lives_does(spec: dict[str, Any]) -> None:
     """Statements of one step, and real servers, are the matter of ``tests/crash``."""
     role = next(iter(spec.values()))[0]
-    total = len(happens(living(spec), days=91))
+    total = len(happens(running(spec), days=91))
     for survived in range(1, total):
-        world, left = living(spec), survived
+        world, left = running(spec), survived
         world.now += timedelta(days=91)
         while left:
             steps = plan_cluster(world.cluster).effects[:left]

@@ -1,4 +1,4 @@
-"""The number of members: the leader survives, whatever is wanted."""
+"""Scaling: the leader survives any desired number of members."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from pgherd.plan.steps import Apply
 from plan.worlds import (
     ABSENT,
     CRASHING,
-    FORMER,
     LEADER,
     MEMBERS,
+    PREVIOUS,
     REPLICA,
     STANDBY_LEADER,
     STARTING,
@@ -33,7 +33,7 @@ FIRST = "wait (the number of members changes first)"
 
 
 def scaling(*members: One, to: int, **around: Any) -> tuple[int | None, list[str]]:
-    """Replicas that are written in this pass (None: none), and what else is said about pods and members."""
+    """Return the replicas written in this pass, or None, and the other steps about pods and members."""
     was = {"numberOfInstances": around.pop("at", len(members))}
     made = plan(members, spec={"numberOfInstances": to, **around.pop("spec", {})}, was=was, **around)
     writes = [
@@ -53,7 +53,7 @@ def test_growing_is_done_blind() -> None:
     assert scaling(LEADER, to=5, patroni="no answer") == (5, [])
 
 
-def test_shrinking_goes_one_by_one() -> None:
+def test_scaling_down_removes_one_member_at_a_time() -> None:
     assert scaling(LEADER, REPLICA, REPLICA, REPLICA, to=2) == (3, [LESS, FIRST])
     assert scaling(LEADER, REPLICA, REPLICA, to=2) == (2, [LESS, FIRST])
     assert scaling(LEADER, REPLICA, to=2) == (None, [])
@@ -65,8 +65,8 @@ def test_the_member_removed_last_is_awaited() -> None:
     assert scaling(LEADER, REPLICA, REPLICA, REPLICA, to=2, at=3) == (None, waits)
 
 
-def test_a_healthy_copy_stays_until_there_are_as_many_others_as_are_wanted() -> None:
-    """Whoever lost a node for good asks for a member less, and Kubernetes would take the only good replica."""
+def test_a_healthy_copy_stays_until_enough_others_are_healthy() -> None:
+    """After losing a node, a user scales down by one, and Kubernetes would remove the only healthy replica."""
     held = (
         "scale from 3 to 2 is held back: scaling down would remove healthy member acid-demo-2 while acid-demo-1 "
         "is unhealthy"
@@ -86,7 +86,7 @@ def test_leadership_moves_to_a_member_that_stays() -> None:
             FIRST,
         ],
     )
-    # A member that goes as well is no candidate, however fresh it is.
+    # A member that is also being removed is never a candidate.
     told = scaling(REPLICA.but(lag=5), REPLICA, LEADER, to=1)[1]
     assert told[0].startswith("switch over from acid-demo-2 to acid-demo-0 ")
 
@@ -136,7 +136,7 @@ def test_a_patroni_that_calls_all_of_them_running_is_believed() -> None:
         (REPLICA.but(lag=99999999), "it lags by more than maximum_lag_on_failover (1048576 bytes)"),
         (REPLICA.but(state="stopped"), "its state is stopped"),
         (REPLICA.but(tags={"nofailover": True}), "its tags forbid it"),
-        # New: it has no slot yet, and its lag is what the leader told of itself some seconds ago.
+        # A new member has no slot yet, and its lag is based on the leader's position some seconds ago.
         (REPLICA.but(state="running"), "it runs, but does not stream from the leader"),
         (
             REPLICA.but(state="running", annotations={"status": '{"state":"running","version":"4.1.5"}'}),
@@ -200,12 +200,12 @@ def test_the_last_copy_outlives_its_members(to: int, options: dict[str, Any], cl
 
 
 @pytest.mark.parametrize("patroni", ["", "no answer"])
-def test_zero_is_a_clear_word(patroni: str) -> None:
+def test_zero_members_is_explicit_enough(patroni: str) -> None:
     assert scaling(LEADER, REPLICA, to=0, patroni=patroni) == (0, [FIRST])
 
 
 def test_a_missing_statefulset_adopts_all_pods_first() -> None:
-    """Made with the wanted number, it would take the leader away in the same moment."""
+    """Creating it with the desired number would immediately remove the leader."""
     made = {"without": ["StatefulSet/acid-demo"]}
     waits = ["wait (the StatefulSet is recreated before members are removed)"]
     assert scaling(REPLICA, REPLICA, LEADER, to=1, **made) == (3, waits)
@@ -226,13 +226,13 @@ def test_a_user_scaled_the_statefulset() -> None:
     assert scaling(LEADER, to=2, live=1, **made) == (2, [])
 
 
-def test_no_other_copy_goes_in_the_meantime() -> None:
+def test_no_other_copy_is_removed_in_the_meantime() -> None:
     """While the cluster shrinks, no healthy pod is recreated; a unhealthy one is."""
-    old = REPLICA.but(template=FORMER)
+    old = REPLICA.but(template=PREVIOUS)
     assert scaling(LEADER, old, REPLICA, to=2) == (2, [LESS, FIRST])
     told = scaling(old, LEADER.but(state="starting"), old, to=2)[1]
     assert told[-1] == (
         "recreate Pod/acid-demo-0 (the pod template changed) is held back: the cluster is being scaled from 3 to 2"
     )
-    told = scaling(CRASHING.but(template=FORMER), LEADER, to=1)[1]
+    told = scaling(CRASHING.but(template=PREVIOUS), LEADER, to=1)[1]
     assert "recreate Pod/acid-demo-0 (the pod template changed)" in told

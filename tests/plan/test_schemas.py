@@ -1,4 +1,4 @@
-"""Prepared databases: which roles, schemas and privileges they ask for, and the steps from what is there."""
+"""Prepared databases: their roles, schemas and privileges, and the steps from the current state."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_a_database_of_both_lists_belongs_to_the_owner_that_is_written() -> None
         ({"d": {"schemas": {"the": {}}}}, "spec.preparedDatabases.d.schemas.the", "role d_the_owner belongs"),
     ],
 )
-def test_what_cannot_be_made_leaves_only_itself_out(prepared: dict[str, Any], path: str, problem: str) -> None:
+def test_an_impossible_item_skips_only_itself(prepared: dict[str, Any], path: str, problem: str) -> None:
     """The superuser may be called like an owner, whose members would then be superusers."""
     config: dict[str, dict[str, Any]] = {
         "users": {"super_username": "the_owner", "replication_username": "d_the_owner"}
@@ -97,7 +97,7 @@ def test_what_cannot_be_made_leaves_only_itself_out(prepared: dict[str, Any], pa
     assert found.databases[-1].name == "good"
 
 
-# --- from what is there
+# --- from the current state
 
 MINIMAL = {"d": {"schemas": {"s": {"defaultRoles": False}}}}
 
@@ -115,10 +115,10 @@ def changes(existing: Schemas | Unknown | None, prepared: dict[str, Any] | None 
 
 
 def complete() -> Schemas:
-    wanted = desired_schemas(context({"preparedDatabases": MINIMAL}))["d"]
+    desired = desired_schemas(context({"preparedDatabases": MINIMAL}))["d"]
     return Schemas(
-        schemas={schema.name: SchemaFacts(schema.owner, schema.granted) for schema in wanted.schemas},
-        defaults=wanted.defaults,
+        schemas={schema.name: SchemaFacts(schema.owner, schema.granted) for schema in desired.schemas},
+        defaults=desired.defaults,
     )
 
 
@@ -139,7 +139,7 @@ def test_nothing_to_do() -> None:
     assert changes(complete()) == []
 
 
-def test_more_rights_than_wanted_are_left_alone() -> None:
+def test_additional_privileges_are_left_alone() -> None:
     there = complete()
     more = SchemaFacts("d_owner", there.schemas["s"].granted | {("stranger", "CREATE")})
     assert changes(replace(there, schemas={"s": more, "theirs": SchemaFacts("stranger")})) == []
@@ -161,7 +161,7 @@ def test_a_lost_default_privilege_is_given_again() -> None:
     ]
 
 
-def test_what_a_rotated_owner_makes_is_shared_too() -> None:
+def test_objects_of_a_rotated_owner_are_shared_too() -> None:
     ctx = context({"preparedDatabases": {"d": {"defaultUsers": True}}}, d_owner_user="d_owner_user251217")
     creators = desired_schemas(ctx)["d"].creators
     assert creators == ("d_data_owner", "d_owner", "d_owner_user", "d_owner_user251217")

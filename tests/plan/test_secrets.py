@@ -1,4 +1,4 @@
-"""Credential Secrets: whose they are, and what one that cannot be used holds back."""
+"""Credential Secrets: their owners, and the steps that an unusable one blocks."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ APP = f"Secret/{TEMPLATE.format('app')}"
 def secret(
     role: str, *, namespace: str = "pg-demo", password: str | None = "theirs", **metadata: Any
 ) -> dict[str, Any]:
-    """As a person, or another operator, made it."""
+    """Return a Secret that a user or another operator created."""
     data = {} if password is None else {"password": base64.b64encode(password.encode()).decode()}
     return {
         "apiVersion": "v1",
@@ -53,13 +53,13 @@ def claimed(by: str, **more: Any) -> dict[str, Any]:
     )
 
 
-# In other namespaces
+# --- other namespaces
 
 
 def test_a_secret_elsewhere_names_its_cluster() -> None:
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={})
-    (wanted,) = [step for step in made.steps if step.subject == SHOP]
-    metadata = wanted.manifest["metadata"]  # type: ignore[attr-defined]
+    (desired,) = [step for step in made.steps if step.subject == SHOP]
+    metadata = desired.manifest["metadata"]  # type: ignore[attr-defined]
     assert metadata["namespace"] == "shop"
     assert metadata["annotations"] == {CLUSTER: "pg-demo/acid-demo"}
     assert "ownerReferences" not in metadata
@@ -94,12 +94,12 @@ def test_a_secret_that_was_prepared_elsewhere_is_honoured(labels: dict[str, str]
 
 
 def test_a_secret_that_moves_keeps_its_password() -> None:
-    """The application that reads the one beside the cluster goes on."""
-    former = secret("shop.reader", labels={"cluster-name": "acid-demo"})
-    made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[former])
+    """The application that reads the Secret in the cluster's namespace keeps working."""
+    previous = secret("shop.reader", labels={"cluster-name": "acid-demo"})
+    made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[previous])
     (moved,) = [step for step in made.steps if isinstance(step, CreateSecret) and step.subject == SHOP]
     assert moved.manifest["metadata"]["namespace"] == "shop"
-    assert moved.manifest["data"]["password"].reveal() == former["data"]["password"]
+    assert moved.manifest["data"]["password"].reveal() == previous["data"]["password"]
 
 
 def test_the_cluster_that_lives_there_does_not_write_it_either() -> None:
@@ -116,8 +116,8 @@ def test_the_cluster_that_lives_there_does_not_write_it_either() -> None:
 RENAMED = {"secret_name_template": "{cluster}.{username}.login"}
 
 
-def former(role: str, username: str = "", **annotations: str) -> dict[str, Any]:
-    """A Secret that the operator wrote under the default name, with a password that no test draws."""
+def previous(role: str, username: str = "", **annotations: str) -> dict[str, Any]:
+    """Return a Secret that the operator wrote under the default name, with a password that no test generates."""
     made = secret(role, labels={"cluster-name": "acid-demo"}, annotations={fingerprint.APPLIED: "1", **annotations})
     return {**made, "data": {**made["data"], "username": base64.b64encode((username or role).encode()).decode()}}
 
@@ -138,22 +138,22 @@ def test_a_secret_under_another_name_keeps_the_password() -> None:
     """System roles, the pooler's and those of the manifest; also a login that was rotated."""
     spec = {"users": {"app": [], "web_site": []}, "enableConnectionPooler": True}
     logins = {"postgres": "", "standby": "", "pooler": "", "app": "app260228", "web_site": ""}
-    found = [former(role.replace("_", "-"), username or role) for role, username in logins.items()]
+    found = [previous(role.replace("_", "-"), username or role) for role, username in logins.items()]
     made = plan([LEADER, REPLICA], spec=spec, options=RENAMED, had={}, extra=found)
     assert created(made) == {
         f"acid-demo.{role.replace('_', '-')}.login": (username or role, "theirs") for role, username in logins.items()
     }
 
 
-def test_a_new_role_gets_a_new_password_whatever_the_template() -> None:
-    made = plan([LEADER], spec={"users": {"app": []}}, was={}, options=RENAMED, had={}, extra=[former("apple")])
+def test_a_new_role_gets_a_new_password_with_any_template() -> None:
+    made = plan([LEADER], spec={"users": {"app": []}}, was={}, options=RENAMED, had={}, extra=[previous("apple")])
     assert created(made)["acid-demo.app.login"] == ("app", PASSWORD)
 
 
-def test_the_former_secret_follows_the_present_one() -> None:
+def test_the_previous_secret_follows_the_current_one() -> None:
     """An application that still reads it keeps working after a rotation."""
     around: dict[str, Any] = {"spec": {"users": {"app": []}}, "options": RENAMED}
-    made = plan([LEADER], **around, extra=[former("app")])
+    made = plan([LEADER], **around, extra=[previous("app")])
     (step,) = [step for step in made.steps if isinstance(step, PatchObject) and step.kind == "Secret"]
     assert step.describe() == f"copy the current login on {APP}"
     data = {key: getattr(value, "reveal", lambda value=value: value)() for key, value in step.patch["data"].items()}
@@ -161,13 +161,13 @@ def test_the_former_secret_follows_the_present_one() -> None:
         "username": "app",
         "password": PASSWORD,
     }
-    same = former("app", **{REPLACED_BY: "acid-demo.app.login"})
+    same = previous("app", **{REPLACED_BY: "acid-demo.app.login"})
     same["data"]["password"] = base64.b64encode(PASSWORD.encode()).decode()
     assert effects(plan([LEADER], **around, extra=[same])) == []
 
 
-def test_the_pooler_takes_its_former_secret_along() -> None:
-    marked = former("pooler", **{REPLACED_BY: "acid-demo.pooler.login"})
+def test_the_pooler_takes_its_previous_secret_along() -> None:
+    marked = previous("pooler", **{REPLACED_BY: "acid-demo.pooler.login"})
     marked["metadata"]["labels"] |= {"application": "db-connection-pooler"}
     written = {"f:metadata": {"f:annotations": {f"f:{fingerprint.APPLIED}": {}}}}
     marked["metadata"]["managedFields"] = [{"manager": "pgherd", "operation": "Update", "fieldsV1": written}]
@@ -176,26 +176,26 @@ def test_the_pooler_takes_its_former_secret_along() -> None:
 
 
 def test_a_secret_that_a_person_made_is_not_written() -> None:
-    theirs = {**former("copy", "app")}
+    theirs = {**previous("copy", "app")}
     theirs["metadata"] = {**theirs["metadata"], "annotations": {}}
     assert effects(plan([LEADER], spec={"users": {"app": []}}, extra=[theirs])) == []
 
 
-def test_a_name_that_is_wanted_again_is_no_former_one() -> None:
-    marked = former("app", **{REPLACED_BY: "acid-demo.app.login"})
+def test_a_name_that_is_used_again_is_not_obsolete() -> None:
+    marked = previous("app", **{REPLACED_BY: "acid-demo.app.login"})
     made = plan([LEADER], spec={"users": {"app": []}}, extra=[marked])
     assert f"unmark on {APP}" in effects(made)
 
 
 def test_no_secret_elsewhere_names_a_password_of_another_role() -> None:
-    """People who can create Secrets in a namespace must not choose the superuser's password."""
-    theirs = former("postgres", **{CLUSTER: "pg-demo/acid-demo"})
+    """Users who can create Secrets in a namespace must not be able to choose the superuser's password."""
+    theirs = previous("postgres", **{CLUSTER: "pg-demo/acid-demo"})
     theirs["metadata"]["namespace"] = "shop"
     made = plan([LEADER], options={**RENAMED, **ACROSS}, had={}, without="everything", extra=[theirs])
     assert created(made)["acid-demo.postgres.login"] == ("postgres", PASSWORD)
 
 
-# At the end
+# --- deletion
 
 
 def end(seen: Observed, **options: Any) -> tuple[list[str], str]:
@@ -223,7 +223,7 @@ SYSTEM = ["Secret/" + TEMPLATE.format(role) for role in ("postgres", "standby")]
 OWN = [f"delete {name} in pg-demo" for name in SYSTEM]
 
 
-def test_a_secret_elsewhere_goes_with_its_cluster() -> None:
+def test_a_secret_elsewhere_is_deleted_with_its_cluster() -> None:
     seen = observed([LEADER], spec={"users": {"shop.reader": []}}, options=ACROSS, metadata=deleted())
     told, word = end(seen, **ACROSS)
     assert sorted(told) == sorted([*OWN, f"delete {SHOP} in shop"])
@@ -283,7 +283,7 @@ def test_without_the_option_no_secret_of_a_namesake_can_lie_here() -> None:
     assert word == "all children are gone"
 
 
-def test_what_could_not_be_read_is_said_at_the_end() -> None:
+def test_unreadable_secrets_are_reported_at_the_end() -> None:
     seen = observed([LEADER], options=ACROSS, metadata=deleted())
     seen = replace(seen, unread={f"Secret shop/{TEMPLATE.format('shop.reader')}": "forbidden"})
     told, word = end(seen, **ACROSS)
@@ -291,7 +291,7 @@ def test_what_could_not_be_read_is_said_at_the_end() -> None:
     assert word.endswith(f"; Secret shop/{TEMPLATE.format('shop.reader')} stays: it cannot be read (forbidden)")
 
 
-def test_what_stays_is_an_event() -> None:
+def test_a_kept_secret_causes_an_event() -> None:
     seen = observed([], metadata=deleted(), without="everything")
     assert events_of(plan_tear_down(seen, configuration(), NOW).plan) == []
     left = replace(seen, unread={"Secret shop/a": "forbidden"})
@@ -300,7 +300,7 @@ def test_what_stays_is_an_event() -> None:
     ]
 
 
-# One that cannot be used
+# --- unusable Secrets
 
 
 def with_catalogs(seen: Cluster, *roles: str) -> Cluster:
@@ -310,7 +310,7 @@ def with_catalogs(seen: Cluster, *roles: str) -> Cluster:
 
 
 def other_roles(told: list[str]) -> list[str]:
-    """All but what the system roles and the missing role ``admin`` lack."""
+    """Return the steps, except for those about system roles and the missing role ``admin``."""
     return [line for line in told if not any(word in line for word in ("role/postgres", "role/standby", "role/admin"))]
 
 
@@ -336,8 +336,8 @@ def test_it_is_a_condition_with_the_fix_and_the_cluster_runs() -> None:
     broken = secret("app", password=None, labels={"cluster-name": "acid-demo"})
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}}, was={}, extra=[broken]), "app")
     made = plan_cluster(seen)
-    former = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
-    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), previous=former), "now")
+    previous = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
+    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), previous=previous), "now")
     (progress,) = [one for one in status["conditions"] if one["type"] == "Progressing"]
     assert progress["reason"] == "Blocked"
     assert "delete the Secret to generate a new one" in progress["message"]
@@ -359,7 +359,7 @@ def test_a_secret_that_may_not_be_read_holds_back_its_role_only() -> None:
     ]
 
 
-def test_the_pooler_is_told_what_it_waits_for() -> None:
+def test_the_pooler_reports_what_it_waits_for() -> None:
     broken = secret("pooler", password=None, labels={"cluster-name": "acid-demo"})
     made = plan([LEADER], spec={"enableConnectionPooler": True}, was={}, extra=[broken])
     assert lines(made, "poolers") == [
@@ -394,7 +394,7 @@ def test_a_role_is_made_after_its_secret() -> None:
     assert lines(made, "databases") == []
 
 
-def test_a_lost_secret_changes_the_password_after_it_is_there_again() -> None:
+def test_a_lost_secret_changes_the_password_after_it_is_recreated() -> None:
     spec = {"users": {"app": []}}
     lost = with_catalogs(make_cluster([LEADER], spec=spec, without=[APP]), "app")
     assert other_roles(lines(plan_cluster(lost), "roles")) == []

@@ -9,7 +9,7 @@ import pytest
 
 from operation_objects import operation
 from plan.test_move import claim
-from plan.worlds import FORMER, LEADER, REPLICA, lines, plan
+from plan.worlds import LEADER, PREVIOUS, REPLICA, lines, plan
 
 DEAD = LEADER.but(answers=False)
 ONE = "acid-demo-1"
@@ -28,10 +28,10 @@ def test_no_replica_gives_its_data_up_for_a_copy(action: str) -> None:
 def test_a_copy_that_was_written_down_and_not_begun_waits_for_the_leader() -> None:
     """The operator died between the two."""
     begun = {"name": "copy", "state": "Running", "before": {"started": REPLICA.postmaster}}
-    wish = operation("Rebuild", member=ONE, status={"phase": "Running", "steps": [begun]})
+    request = operation("Rebuild", member=ONE, status={"phase": "Running", "steps": [begun]})
     again = f"reinitialize {ONE} (requested by PostgresOperation wish)"
-    assert again in lines(plan([LEADER, REPLICA], extra=[wish]), "operations")
-    assert again not in lines(plan([DEAD, REPLICA], extra=[wish]), "operations")
+    assert again in lines(plan([LEADER, REPLICA], extra=[request]), "operations")
+    assert again not in lines(plan([DEAD, REPLICA], extra=[request]), "operations")
 
 
 def test_no_member_is_removed() -> None:
@@ -43,7 +43,7 @@ def test_no_member_is_removed() -> None:
 
 
 def test_no_healthy_pod_is_recreated() -> None:
-    old = REPLICA.but(template=FORMER)
+    old = REPLICA.but(template=PREVIOUS)
     assert f"recreate Pod/{ONE} (the pod template changed)" in lines(plan([LEADER, old]), "rolling update")[0]
     assert (
         f"recreate Pod/{ONE} (the pod template changed) is held back: the leader acid-demo-0 does not answer"

@@ -31,8 +31,8 @@ def source(namespace: str, host: str) -> SourceCluster:
     secret = {"metadata": {**metadata, "name": SUPERUSER}, "data": {"password": base64.b64encode(b"secret").decode()}}
     caches.store(SERVICES).put(decoded({"apiVersion": "v1", "kind": "Service", **service}))
     caches.store(SECRETS).put(decoded({"apiVersion": "v1", "kind": "Secret", **secret}))
-    wanted = parse_postgresql(manifest(standby={"standby_host": host}))
-    return source_cluster(caches, wanted, configuration(), Unknown("not asked"))
+    desired = parse_postgresql(manifest(standby={"standby_host": host}))
+    return source_cluster(caches, desired, configuration(), Unknown("not asked"))
 
 
 @pytest.mark.parametrize("host", ["acid-source", "10.0.0.9"])

@@ -1,4 +1,4 @@
-"""The service of the primary leads to one pod: a former primary whose Patroni is silent loses the label."""
+"""The primary's Service selects one pod: a previous primary whose Patroni is unreachable loses the label."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def silent(cluster: Any, name: str) -> Any:
     return replace(cluster, observed=replace(cluster.observed, instances=instances))
 
 
-def test_the_label_goes_when_another_member_says_that_it_is_the_primary() -> None:
+def test_the_label_is_removed_when_another_member_reports_being_primary() -> None:
     cluster = silent(make_cluster([OLD, LEADER]), "acid-demo-0")
     assert lines(plan_cluster(cluster), "stale primaries") == [
         "remove the primary role label on Pod/acid-demo-0 (acid-demo-1 is the primary, and acid-demo-0 is unreachable)"

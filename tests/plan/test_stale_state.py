@@ -27,7 +27,7 @@ def state(
 
 
 @pytest.mark.parametrize("kind", ["ConfigMap", "Endpoints"])
-def test_it_goes_before_the_members_come(kind: str) -> None:
+def test_it_is_removed_before_the_members_start(kind: str) -> None:
     assert lines(plan([], extra=state(kind), **NEW), "pods") == [
         f"delete {kind}/acid-demo-config, {kind}/acid-demo-leader (they belong to an earlier cluster whose "
         "data is gone; members would wait for its leader)",
@@ -37,7 +37,7 @@ def test_it_goes_before_the_members_come(kind: str) -> None:
 
 @pytest.mark.parametrize(("members", "claims"), [([TERMINATING], []), ([], [LEAVING])])
 def test_not_before_the_last_pod_and_claim_are_gone(members: Any, claims: Any) -> None:
-    """A Patroni that still runs would write it again, and a volume that is still there would be taken."""
+    """A running Patroni would write it again, and a remaining volume would be reused."""
     assert lines(plan(members, extra=[*state(), *claims], **NEW), "pods") == [GOES_FIRST]
 
 

@@ -22,8 +22,8 @@ from pgherd.plan.status import StatusFacts, derive_status, same
 from plan.worlds import (
     ABSENT,
     CRASHING,
-    FORMER,
     LEADER,
+    PREVIOUS,
     REPLICA,
     STANDBY_LEADER,
     STARTING,
@@ -65,7 +65,7 @@ def told(status: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-WELL = {
+HEALTHY = {
     "Ready": "True PrimaryUp: acid-demo-0 accepts writes",
     "Progressing": "False AsWanted",
     "Degraded": "False AsWanted",
@@ -74,8 +74,8 @@ WELL = {
 }
 
 
-def test_all_is_well() -> None:
-    assert conditions(LEADER, REPLICA) == WELL
+def test_a_healthy_cluster() -> None:
+    assert conditions(LEADER, REPLICA) == HEALTHY
     assert word(LEADER, REPLICA) == "Running"
 
 
@@ -106,10 +106,10 @@ def test_creation_is_complete_with_its_roles_and_databases() -> None:
 def test_a_cluster_that_was_ready_stays_so_while_its_database_is_not_asked() -> None:
     previous = derive_status(account([LEADER]), THEN)
     found = conditions(LEADER, previous=previous, catalogs=Unknown("no login"))
-    assert found["Ready"] == WELL["Ready"]
+    assert found["Ready"] == HEALTHY["Ready"]
 
 
-def test_a_broken_image_on_the_way_is_said_at_once() -> None:
+def test_a_broken_image_during_a_rollout_is_reported_at_once() -> None:
     """Also while Patroni is unreachable, because no pod runs."""
     found = conditions(CRASHING, previous="Creating", spec={"numberOfInstances": 1})
     assert found["Degraded"] == (
@@ -117,10 +117,10 @@ def test_a_broken_image_on_the_way_is_said_at_once() -> None:
     )
 
 
-def test_update_until_its_last_member_is_well() -> None:
+def test_updating_until_the_last_member_is_healthy() -> None:
     """Updating from the first step of a change to the last member that comes back."""
     assert word(LEADER, REPLICA, generation=2, **CHANGE) == "Updating"
-    assert word(LEADER, REPLICA.but(template=FORMER), previous="Updating") == "Updating"
+    assert word(LEADER, REPLICA.but(template=PREVIOUS), previous="Updating") == "Updating"
     assert word(LEADER, STARTING, previous="Updating") == "Updating"
     assert conditions(LEADER, STARTING, previous="Updating")["Progressing"] == "True Updating: waiting for acid-demo-1"
     assert word(LEADER, REPLICA, previous="Updating") == "Running"
@@ -128,7 +128,7 @@ def test_update_until_its_last_member_is_well() -> None:
 
 def test_a_member_that_falls_ill_is_no_update() -> None:
     assert word(LEADER, CRASHING) == "Running"
-    assert conditions(LEADER, CRASHING) == WELL | {
+    assert conditions(LEADER, CRASHING) == HEALTHY | {
         "Degraded": "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: back-off)"
     }
     assert conditions(LEADER, ABSENT, spec={"numberOfInstances": 2})["Degraded"] == (
@@ -160,8 +160,8 @@ def test_failures(previous: str, generation: int, expected: str) -> None:
     assert word(LEADER, **failed) == expected
     found = conditions(LEADER, **failed)
     assert found["Degraded"] == "True StepFailed: apply Service/acid-demo: refused"
-    assert found["Ready"] == WELL["Ready"]  # a failing step takes no primary away
-    assert word(LEADER, previous=expected) == "Running"  # and the next pass without it is well
+    assert found["Ready"] == HEALTHY["Ready"]  # a failing step does not affect the primary
+    assert word(LEADER, previous=expected) == "Running"  # the next pass without the failure is healthy
 
 
 def broken(previous: str = "Running") -> StatusFacts:
@@ -174,7 +174,7 @@ def broken(previous: str = "Running") -> StatusFacts:
 def test_a_manifest_that_cannot_be_used_claims_nothing_about_its_members() -> None:
     status = derive_status(broken(), NOW)
     assert status["PostgresClusterStatus"] == "UpdateFailed"
-    assert told(status) == WELL | {
+    assert told(status) == HEALTHY | {
         "ConfigurationValid": "False Invalid: spec.volume.size: is no quantity (is 5Gb)",
         "Progressing": "False Invalid: nothing is changed until the manifest can be used",
     }
@@ -189,7 +189,7 @@ def test_a_fault_of_one_concern() -> None:
     assert found["Progressing"].startswith("False Invalid: ")
 
 
-def test_what_is_not_handled_yet_is_said() -> None:
+def test_unhandled_fields_are_reported() -> None:
     status = derive_status(replace(account([LEADER]), unhandled=("spec.streams",)), NOW)
     assert told(status)["ConfigurationValid"] == (
         "True NotYetHandled: not handled by this version of pgherd: spec.streams"
@@ -198,8 +198,8 @@ def test_what_is_not_handled_yet_is_said() -> None:
 
 
 def test_unknown_is_not_healthy_and_not_unhealthy() -> None:
-    """The label that Patroni keeps on a ready pod still tells who leads."""
-    assert conditions(LEADER, REPLICA, patroni="no route to host") == WELL | {
+    """Patroni's label on a ready pod still identifies the leader."""
+    assert conditions(LEADER, REPLICA, patroni="no route to host") == HEALTHY | {
         "Degraded": "Unknown Unknown: the state of the members is unknown (no route to host)",
         "Paused": "Unknown Unknown: Patroni is unreachable",
     }
@@ -295,18 +295,18 @@ def test_a_standby_cluster_takes_no_writes_while_patroni_is_silent() -> None:
 
 
 @pytest.mark.parametrize("catalogs", [Unknown("no login"), Catalogs(server_version=180000)])
-def test_a_cluster_that_was_complete_once_is_never_said_to_lack_its_databases(catalogs: Any) -> None:
+def test_a_once_complete_cluster_is_never_reported_to_lack_its_databases(catalogs: Any) -> None:
     """Also after a time without a primary, when the previous condition was not Ready."""
     previous = derive_status(account([REPLICA, REPLICA]), THEN)
     assert told(previous)["Ready"].startswith("False NoPrimary")
-    assert conditions(LEADER, previous=previous, catalogs=catalogs)["Ready"] == WELL["Ready"]
+    assert conditions(LEADER, previous=previous, catalogs=catalogs)["Ready"] == HEALTHY["Ready"]
 
 
 def test_paused() -> None:
     assert conditions(LEADER, paused=True)["Paused"].startswith("True MaintenanceMode: ")
 
 
-def test_what_is_held_back_for_good_keeps_no_cluster_from_running() -> None:
+def test_a_permanently_blocked_change_leaves_the_cluster_running() -> None:
     claim = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -317,8 +317,8 @@ def test_what_is_held_back_for_good_keeps_no_cluster_from_running() -> None:
     assert conditions(LEADER, extra=[claim])["Progressing"].startswith("True Blocked: shrink ")
 
 
-def test_what_is_held_back_for_now_is_an_update() -> None:
-    stuck = (LEADER.but(template=FORMER), REPLICA.but(tags={"nofailover": True}))
+def test_a_temporarily_blocked_change_is_an_update() -> None:
+    stuck = (LEADER.but(template=PREVIOUS), REPLICA.but(tags={"nofailover": True}))
     assert word(*stuck, previous="Updating") == "Updating"
     assert conditions(*stuck)["Progressing"].startswith("True Blocked: switch over from acid-demo-0 ")
 
@@ -329,11 +329,11 @@ def test_times_move_only_with_the_status_of_a_condition() -> None:
     assert again == first
     unhealthy = derive_status(account([LEADER, CRASHING], previous=first), NOW)
     times = {one["type"]: one["lastTransitionTime"] for one in unhealthy["conditions"]}
-    assert times == dict.fromkeys(WELL, THEN) | {"Degraded": NOW}
+    assert times == dict.fromkeys(HEALTHY, THEN) | {"Degraded": NOW}
 
 
 def test_the_same_facts_give_the_same_status() -> None:
-    """Whatever stood there before: one pass more never changes the word back and forth."""
+    """From any previous status, another pass never flips the summary back."""
     for members in ([LEADER, REPLICA], [LEADER, CRASHING], [STARTING], [REPLICA, REPLICA], []):
         for previous in (
             "",
@@ -352,7 +352,7 @@ def test_the_same_facts_give_the_same_status() -> None:
                 assert same(second, third), (members, previous, around)
 
 
-def test_a_bare_word_and_foreign_fields_are_read() -> None:
+def test_a_string_status_and_foreign_fields_are_read() -> None:
     previous = {"PostgresClusterStatus": "Running", "stranger": "else"}
     assert word(LEADER, previous=previous) == "Running"
     assert not same(previous, derive_status(account([LEADER], previous=previous), NOW))
@@ -372,7 +372,7 @@ def test_advice_is_a_warning_and_nothing_else() -> None:
     sentences = "spec.numberOfInstances: is lowered to 3; spec.postgresql.version: has no effect"
     advised = replace(account([LEADER]), advice=told_once)
     assert told(derive_status(advised, NOW)) == {
-        **WELL,
+        **HEALTHY,
         "ConfigurationValid": f"True Warnings: {sentences}",
     }
     both = replace(advised, unhandled=("spec.streams",))
@@ -408,7 +408,7 @@ def test_a_number_that_changes_by_itself_changes_no_status(
     assert same(before, derive_status(account(other, previous=before, **around), NOW))
 
 
-def test_what_is_said_about_a_container_that_waits_to_be_started_again() -> None:
+def test_the_message_for_a_container_that_waits_for_its_restart() -> None:
     assert conditions(LEADER, crashing("2m40s"))["Degraded"] == (
         "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: "
         "back-off restarting failed container=postgres pod=acid-demo-1_pg-demo(0b8c))"
@@ -440,7 +440,7 @@ def pooler(ready: int, progress: str, **waiting: str) -> list[dict[str, Any]]:
     ("pods", "told"),
     [
         (pooler(2, "NewReplicaSetAvailable"), "False AsWanted"),
-        # Made a moment ago: nothing is wrong yet.
+        # The cluster was just created, so this is not a problem yet.
         (pooler(0, "ReplicaSetUpdated"), "False AsWanted"),
         (
             pooler(1, "NewReplicaSetAvailable"),
@@ -456,7 +456,7 @@ def pooler(ready: int, progress: str, **waiting: str) -> list[dict[str, Any]]:
 def test_a_pooler_that_is_down_is_named(pods: list[dict[str, Any]], told: str) -> None:
     found = conditions(LEADER, REPLICA, extra=pods)
     assert found["Degraded"] == told
-    assert found["Ready"] == WELL["Ready"], "members serve without it"
+    assert found["Ready"] == HEALTHY["Ready"], "members serve without it"
 
 
 def test_a_pooler_is_named_beside_unhealthy_members() -> None:
@@ -580,17 +580,18 @@ def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], previous:
     return derive_status(replace(facts, observed=replace(facts.observed, children=children)), NOW)
 
 
-def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
+def test_the_result_of_the_last_test_restore() -> None:
     tried = {"lastScheduleTime": "2026-03-02T05:00:00Z"}
-    well = proved({**tried, "lastSuccessfulTime": "2026-03-02T05:04:00Z"})
+    healthy = proved({**tried, "lastSuccessfulTime": "2026-03-02T05:04:00Z"})
     assert (
-        told(well)["BackupProved"] == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and verified"
+        told(healthy)["BackupProved"]
+        == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and verified"
     )
-    # While the newer one waits for its turn, or is being restored, the older one counts.
+    # While the newer backup waits or is being restored, the older result counts.
     for_later = "2026-03-03T01:00:05Z"
-    assert told(proved(tried, backup=for_later, previous=well))["BackupProved"] == told(well)["BackupProved"]
+    assert told(proved(tried, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
     running = {"active": [{"name": "acid-demo-backup-proof-1"}], "lastScheduleTime": "2026-03-03T05:00:00Z"}
-    assert told(proved(running, backup=for_later, previous=well))["BackupProved"] == told(well)["BackupProved"]
+    assert told(proved(running, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
     assert "BackupProved" not in told(proved(running))
     assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
         "False NotProved: the newest base backup failed its restore test; see pgherd backups acid-demo"
@@ -598,7 +599,7 @@ def test_what_came_of_the_last_try_to_restore_a_backup() -> None:
 
 
 def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
-    """How far it is stands in the list of members: a condition that changes each second wakes everybody."""
+    """The list of members shows the progress. A condition that changed every second would wake all watchers."""
     member = LEADER.but(role="replica", state="stopped", tags={"copying": "restoring base_1: 2 %"})
     seen = conditions(member, previous="Creating")
     assert seen["Ready"] == "False NoPrimary: no member accepts writes yet: acid-demo-0 copies the data"

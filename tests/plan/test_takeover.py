@@ -45,8 +45,8 @@ Edit = Callable[[Objects], None]
 
 
 @dataclass
-class FormerCluster:
-    """``spec`` and ``options`` change what is wanted, ``edit`` changes what is live."""
+class ZalandoCluster:
+    """A cluster of the Zalando operator. ``spec`` and ``options`` change the desired state, ``edit`` the live one."""
 
     example: str = "a"
     spec: dict[str, Any] = field(default_factory=dict)
@@ -133,8 +133,8 @@ TAKEN = "taken over from the Zalando operator; differences: "
 
 
 @pytest.mark.parametrize("example", ["a", "b"])
-def test_a_cluster_as_wanted_is_adopted_in_one_step(example: str) -> None:
-    cluster = FormerCluster(example)
+def test_an_up_to_date_cluster_is_adopted_in_one_step(example: str) -> None:
+    cluster = ZalandoCluster(example)
     planned = cluster.planned
     (step,) = plan_cluster(planned).effects
     assert isinstance(step, Adopt)
@@ -205,8 +205,8 @@ ST = "StatefulSet/acid-demo"
     ],
     ids=lambda _: "edit",  # a function would show its address
 )  # fmt: skip
-def test_what_the_reference_does_not_compare_touches_no_pod(edit: Edit) -> None:
-    assert FormerCluster(edit=edit).told == []
+def test_fields_that_zalando_does_not_compare_affect_no_pod(edit: Edit) -> None:
+    assert ZalandoCluster(edit=edit).told == []
 
 
 @pytest.mark.parametrize(
@@ -234,8 +234,8 @@ def test_what_the_reference_does_not_compare_touches_no_pod(edit: Edit) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "edit",  # a function would show its address
 )  # fmt: skip
-def test_what_needs_new_pods_is_flagged_first_and_named(edit: Edit, reason: str) -> None:
-    cluster = FormerCluster(edit=edit)
+def test_a_change_that_needs_new_pods_is_flagged_first_and_named(edit: Edit, reason: str) -> None:
+    cluster = ZalandoCluster(edit=edit)
     assert cluster.told == [
         f"ask for a rolling update on Pod/acid-demo-0 (it was created from another template: {reason})",
         f"ask for a rolling update on Pod/acid-demo-1 (it was created from another template: {reason})",
@@ -247,14 +247,14 @@ def test_what_needs_new_pods_is_flagged_first_and_named(edit: Edit, reason: str)
 
 def test_a_pod_that_is_flagged_already_is_not_flagged_again() -> None:
     edit = variable("PGROOT", "/elsewhere")
-    assert FormerCluster(edit=edit, pods={ROLLING_UPDATE_FLAG: "true"}).told == [
+    assert ZalandoCluster(edit=edit, pods={ROLLING_UPDATE_FLAG: "true"}).told == [
         f"apply {ST} ({TAKEN}container postgres: env PGROOT)"
     ]
 
 
 def test_images_do_not_count_while_upgrades_are_lazy() -> None:
     edit = set_(ST, f"{POD}.containers.0.image", "spilo:old")
-    assert FormerCluster(edit=edit, options={"enable_lazy_spilo_upgrade": True}).told == []
+    assert ZalandoCluster(edit=edit, options={"enable_lazy_spilo_upgrade": True}).told == []
 
 
 @pytest.mark.parametrize(
@@ -270,8 +270,8 @@ def test_images_do_not_count_while_upgrades_are_lazy() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "edit",  # a function would show its address
 )
-def test_what_is_written_in_place_marks_the_pods_as_up_to_date(edit: Edit, reason: str) -> None:
-    cluster = FormerCluster(edit=edit)
+def test_a_change_in_place_marks_the_pods_as_up_to_date(edit: Edit, reason: str) -> None:
+    cluster = ZalandoCluster(edit=edit)
     assert cluster.told[-1] == f"apply {ST} ({TAKEN}{reason})"
     digest = template_of(cluster.planned.statefulset)
     marks = [step for step in cluster.plan.effects if isinstance(step, PatchObject)]
@@ -282,8 +282,8 @@ def test_what_is_written_in_place_marks_the_pods_as_up_to_date(edit: Edit, reaso
 
 
 def test_a_replaced_stateful_set_leaves_its_pods() -> None:
-    """The pods are marked while it still tells what they were made from."""
-    assert FormerCluster(spec={"volume": {"size": "6Gi"}}).told == [
+    """The pods are marked while the StatefulSet still shows their template."""
+    assert ZalandoCluster(spec={"volume": {"size": "6Gi"}}).told == [
         "mark as up to date on Pod/acid-demo-0 (it is up to date)",
         "mark as up to date on Pod/acid-demo-1 (it is up to date)",
         f"delete {ST}, its pods keep running (spec.volumeClaimTemplates changed, which Kubernetes allows only "
@@ -303,7 +303,7 @@ def test_a_replaced_stateful_set_leaves_its_pods() -> None:
     ],
 )
 def test_other_children_of_the_small_cluster(name: str, path: str, value: Any, reason: str) -> None:
-    assert FormerCluster(edit=set_(name, path, value)).told == [f"apply {name} ({TAKEN}{reason})"]
+    assert ZalandoCluster(edit=set_(name, path, value)).told == [f"apply {name} ({TAKEN}{reason})"]
 
 
 POOLER = "Deployment/acid-shop-pooler"
@@ -333,7 +333,7 @@ JOB_POD = "spec.jobTemplate.spec.template"
 )
 def test_other_children_of_the_full_cluster(name: str, path: str, value: Any, reason: str) -> None:
     expected = [f"apply {name} ({TAKEN}{reason})"] if reason else []
-    assert FormerCluster("b", edit=set_(name, path, value)).told == expected
+    assert ZalandoCluster("b", edit=set_(name, path, value)).told == expected
 
 
 @pytest.mark.parametrize(("reverse", "same"), [(True, True), (False, False)])
@@ -344,7 +344,7 @@ def test_lines_of_a_user_list_have_no_order(reverse: bool, same: bool) -> None:
         lines = [*text.splitlines(), '"robot" "x"'] if not reverse else text.splitlines()[::-1]
         data["userlist.txt"] = base64.b64encode("\n".join(lines).encode()).decode()
 
-    assert (FormerCluster("b", edit=edit).told == []) is same
+    assert (ZalandoCluster("b", edit=edit).told == []) is same
 
 
 def test_objects_of_a_stranger_are_not_adopted() -> None:
@@ -353,15 +353,15 @@ def test_objects_of_a_stranger_are_not_adopted() -> None:
     def edit(live: Objects) -> None:
         live["Service/acid-demo"]["metadata"]["managedFields"][0]["manager"] = "kubectl"
 
-    cluster = FormerCluster(edit=edit)
+    cluster = ZalandoCluster(edit=edit)
     assert cluster.told == ["apply Service/acid-demo (the desired state changed)"]
     (step,) = [step for step in cluster.plan.effects if isinstance(step, Adopt)]
     assert "Service/acid-demo" not in {one.subject for one in step.adoptions}
 
 
-def test_what_was_adopted_before_a_crash_is_left_out() -> None:
-    """It bears our annotation, and its fields are ours: digests tell."""
-    cluster = FormerCluster()
+def test_objects_adopted_before_a_crash_are_skipped() -> None:
+    """The object has our annotation and our field ownership, so digests decide."""
+    cluster = ZalandoCluster()
     (step,) = cluster.plan.effects
     assert isinstance(step, Adopt)
     done = next(one.manifest for one in step.adoptions if one.subject == "Service/acid-demo")
@@ -377,7 +377,7 @@ def test_what_was_adopted_before_a_crash_is_left_out() -> None:
 def test_records_of_before_a_way_back_do_not_count() -> None:
     """Parameters and databases that were removed from the manifest under the Zalando operator are kept."""
     records = {MANAGED: '{"parameters":["max_connections"]}', DECLARED: '{"databases":["kept"]}'}
-    live = FormerCluster(edit=set_(ST, "metadata.annotations", records)).planned.observed.statefulset
+    live = ZalandoCluster(edit=set_(ST, "metadata.annotations", records)).planned.observed.statefulset
     assert live is not None
     assert live.metadata.annotations == records
     assert not recorded(live)
@@ -389,14 +389,14 @@ RESTRICTED = {"pod_security_restricted": True}
 
 @pytest.mark.parametrize("example", ["a", "b"])
 def test_pods_that_were_taken_over_are_not_restricted_unasked(example: str) -> None:
-    with_option, without = (FormerCluster(example, options=options).plan.effects for options in (RESTRICTED, {}))
+    with_option, without = (ZalandoCluster(example, options=options).plan.effects for options in (RESTRICTED, {}))
     assert [step.describe() for step in with_option] == [step.describe() for step in without]
     (step,) = with_option
     assert isinstance(step, Adopt)
 
 
 def test_pods_that_were_taken_over_are_restricted_when_the_manifest_asks() -> None:
-    cluster = FormerCluster(spec={"podSecurityRestricted": True})
+    cluster = ZalandoCluster(spec={"podSecurityRestricted": True})
     flagged = [line for line in cluster.told if line.startswith("ask for a rolling update")]
     assert len(flagged) == 2
     assert "securityContext, container postgres: volumeMounts, container postgres: securityContext" in flagged[0]
@@ -404,15 +404,15 @@ def test_pods_that_were_taken_over_are_restricted_when_the_manifest_asks() -> No
 
 def test_poolers_that_were_taken_over_are_restricted_when_the_manifest_asks() -> None:
     pooler = "apply Deployment/acid-shop-pooler"
-    assert not [line for line in FormerCluster("b").told if "Deployment" in line]
-    told = [line for line in FormerCluster("b", spec={"podSecurityRestricted": True}).told if "Deployment" in line]
+    assert not [line for line in ZalandoCluster("b").told if "Deployment" in line]
+    told = [line for line in ZalandoCluster("b", spec={"podSecurityRestricted": True}).told if "Deployment" in line]
     assert any(line.startswith(pooler) and "container connection-pooler: capabilities" in line for line in told), told
 
 
 @pytest.mark.parametrize("gone", ["", "StatefulSet", "Service"])
 def test_where_a_cluster_came_from_is_remembered(gone: str) -> None:
-    """Also while one of the objects is being replaced."""
-    cluster = FormerCluster(options=RESTRICTED)
+    """This also holds while one of the objects is being replaced."""
+    cluster = ZalandoCluster(options=RESTRICTED)
     (step,) = cluster.plan.effects
     assert isinstance(step, Adopt)
     planned = cluster.planned
@@ -430,4 +430,4 @@ def test_where_a_cluster_came_from_is_remembered(gone: str) -> None:
 
 
 def test_a_cluster_of_ours_was_not_taken_over() -> None:
-    assert not was_taken_over(replace(FormerCluster().planned.observed, children={}))
+    assert not was_taken_over(replace(ZalandoCluster().planned.observed, children={}))

@@ -1,4 +1,4 @@
-"""People and teams: who gets a role, and who loses the login when. It is 2 March 2026, noon."""
+"""Team members: creating their roles and removing their logins. It is 2 March 2026, noon."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_a_person_counts_once_and_as_superuser_first() -> None:
     ]
 
 
-def living(*members: str, doubts: tuple[str, ...] = (), **options: Any) -> World:
+def running(*members: str, doubts: tuple[str, ...] = (), **options: Any) -> World:
     cluster = make_cluster([LEADER, REPLICA], options=options or LEAVING)
     world = World(cluster.observed, cluster.postgresql, cluster.config, NOW)
     world.observed = replace(world.observed, catalogs=bootstrapped(world))
@@ -78,7 +78,7 @@ def living(*members: str, doubts: tuple[str, ...] = (), **options: Any) -> World
 
 
 def joined(world: World, *members: str, doubts: tuple[str, ...] = ()) -> None:
-    """As the Teams API says it."""
+    """Return the membership as the Teams API reports it."""
     teams = Teams(members={"acid": members}, doubts=doubts, asks_api=True)
     world.observed = replace(world.observed, teams=teams)
 
@@ -92,7 +92,7 @@ def held(world: World) -> list[str]:
 
 
 def test_a_new_member_gets_a_role_without_a_password() -> None:
-    world = living(**CRD)
+    world = running(**CRD)
     joined(world, "ann", "admin", "postgres", "x" * 64)
     assert happens(world) == [
         "create role/ann LOGIN without password",
@@ -104,15 +104,15 @@ def test_a_new_member_gets_a_role_without_a_password() -> None:
 
 
 def test_superusers_need_no_admin_role() -> None:
-    world = living("ann", **CRD, enable_team_superuser=True)
+    world = running("ann", **CRD, enable_team_superuser=True)
     assert isinstance(world.observed.catalogs, Catalogs)
     ann = world.observed.catalogs.roles["ann"]
     assert ann.flags == {"SUPERUSER", "LOGIN", "INHERIT"}
     assert ann.member_of == (Membership("zalandos"),)
 
 
-def test_who_leaves_loses_the_login_and_gets_it_back() -> None:
-    world = living("ann", "bob", "cid")
+def test_a_user_who_leaves_loses_the_login_and_gets_it_back() -> None:
+    world = running("ann", "bob", "cid")
     joined(world, "bob", "cid")
     assert happens(world) == ["disable the login of role/ann, and name it ann_deleted"]
     joined(world, "ann", "bob", "cid")
@@ -120,14 +120,14 @@ def test_who_leaves_loses_the_login_and_gets_it_back() -> None:
 
 
 def test_without_the_option_no_login_is_disabled() -> None:
-    world = living("ann", "bob", "cid", **CRD)
+    world = running("ann", "bob", "cid", **CRD)
     joined(world, "bob")
     assert happens(world) == []
 
 
 @pytest.mark.parametrize("remaining", [(), ("ann",), ("bob", "cid")])
 def test_a_doubt_keeps_every_login(remaining: tuple[str, ...]) -> None:
-    world = living("ann", "bob", "cid")
+    world = running("ann", "bob", "cid")
     joined(world, *remaining, doubts=("the Teams API names no member of team acid",))
     assert happens(world) == []
     (line,) = held(world)
@@ -135,7 +135,7 @@ def test_a_doubt_keeps_every_login(remaining: tuple[str, ...]) -> None:
 
 
 def test_most_people_do_not_leave_at_once() -> None:
-    world = living("ann", "bob", "cid")
+    world = running("ann", "bob", "cid")
     joined(world, "ann")
     assert happens(world) == []
     assert held(world) == [
@@ -145,10 +145,12 @@ def test_most_people_do_not_leave_at_once() -> None:
 
 
 def test_five_people_an_hour() -> None:
-    everybody = [f"m{number:02}" for number in range(20)]
-    world = living(*everybody)
-    joined(world, *everybody[7:])
-    assert happens(world) == [f"disable the login of role/{name}, and name it {name}_deleted" for name in everybody[:5]]
+    all_members = [f"m{number:02}" for number in range(20)]
+    world = running(*all_members)
+    joined(world, *all_members[7:])
+    assert happens(world) == [
+        f"disable the login of role/{name}, and name it {name}_deleted" for name in all_members[:5]
+    ]
     assert held(world) == ["disable the login of m05, m06 is held back: at most 5 logins are disabled per hour"]
     for minutes, number in ((50, 0), (11, 2)):
         world.now += timedelta(minutes=minutes)
@@ -156,26 +158,28 @@ def test_five_people_an_hour() -> None:
 
 
 def edited(world: World, *members: str, **more: Any) -> None:
-    """As a ``PostgresTeam`` says it, without a Teams API."""
+    """Return the membership as a ``PostgresTeam`` declares it, without a Teams API."""
     world.observed = replace(world.observed, teams=Teams(AdditionalTeams(members={"acid": members}), **more))
 
 
-def test_who_is_removed_from_an_object_loses_the_login_at_once() -> None:
+def test_a_user_removed_from_an_object_loses_the_login_at_once() -> None:
     """However many, and also just after a start of the operator."""
-    everybody = [f"m{number:02}" for number in range(12)]
-    world = living(*everybody)
-    edited(world, *everybody[9:], unconfirmed="the operator has just started")
-    assert happens(world) == [f"disable the login of role/{name}, and name it {name}_deleted" for name in everybody[:9]]
+    all_members = [f"m{number:02}" for number in range(12)]
+    world = running(*all_members)
+    edited(world, *all_members[9:], unconfirmed="the operator has just started")
+    assert happens(world) == [
+        f"disable the login of role/{name}, and name it {name}_deleted" for name in all_members[:9]
+    ]
 
 
 def test_a_team_that_no_object_names_may_be_missing() -> None:
-    world = living("ann", "bob", "cid")
+    world = running("ann", "bob", "cid")
     world.observed = replace(world.observed, teams=Teams(unconfirmed="the operator has just started"))
     assert held(world) == ["disable the login of ann, bob, cid is held back: the operator has just started"]
 
 
 def test_roles_that_a_person_made_stay() -> None:
-    world = living("ann")
+    world = running("ann")
     catalogs = world.observed.catalogs
     assert isinstance(catalogs, Catalogs)
     own = RoleFacts("theirs", frozenset({"LOGIN"}), member_of=(Membership("zalandos"),))

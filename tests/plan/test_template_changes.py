@@ -1,4 +1,4 @@
-"""The reason for which pods are recreated names the changed parts of their template, whatever these are."""
+"""The reason for recreating pods names every changed part of their template."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ def end(*claims: dict[str, Any], until: str = OVER, more: Any = None, **options:
     return plan([LEADER], extra=claims, metadata={"annotations": {UNTIL: until, **(more or {})}}, options=options)
 
 
-def test_it_goes_when_its_time_is_over_and_only_as_it_was_seen() -> None:
+def test_it_is_deleted_after_its_expiry_and_only_as_observed() -> None:
     assert lines(end(claim(made_for=UID), until=AHEAD), "clone expiry") == []
     (step,) = [
         step for step in end(claim(made_for=UID)).steps if isinstance(step, Delete) and step.kind == "postgresql"
@@ -68,13 +68,13 @@ def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
         found: str | None = template["metadata"].get("annotations", {}).get(CREATED_FOR)
         return found
 
-    wish = {"annotations": {UNTIL: AHEAD}}
-    assert mark(plan([], without="everything", metadata=wish)) == UID
+    request = {"annotations": {UNTIL: AHEAD}}
+    assert mark(plan([], without="everything", metadata=request)) == UID
     assert mark(plan([], without="everything")) is None
     # Volumes that are there decide, also where the StatefulSet has to be recreated.
-    assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[claim()], metadata=wish)) is None
+    assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[claim()], metadata=request)) is None
     made_for_it = claim(made_for=UID)
-    assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[made_for_it], metadata=wish)) == UID
+    assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[made_for_it], metadata=request)) == UID
 
 
 def test_the_deletion_is_confirmed_first_where_that_is_asked_for() -> None:
@@ -90,7 +90,7 @@ def test_the_deletion_is_confirmed_first_where_that_is_asked_for() -> None:
 
 
 @pytest.mark.parametrize("made_for", ["", UID])
-def test_nothing_of_it_is_left_whatever_is_kept_of_others(made_for: str) -> None:
+def test_it_is_deleted_completely_regardless_of_retention_settings(made_for: str) -> None:
     kept = {"enable_persistent_volume_claim_deletion": False, "enable_secrets_deletion": False, **CONFIRMED}
     metadata = {
         "deletionTimestamp": "2026-03-02T11:59:00Z",

@@ -1,4 +1,4 @@
-"""An upgrade: who begins it, what it waits for, and how its steps are seen. It is noon (``NOW``)."""
+"""An upgrade: its start, its preconditions and the reporting of its steps. It is noon (``NOW``)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ZERO, ONE = "acid-demo-0", "acid-demo-1"
 NAME = "acid-demo-upgrade-18-1"
 SPEC, WAS = ({"postgresql": {"version": version}} for version in ("18", "17"))
 ANY = operation("Reload", status={"phase": "Succeeded", "completionTime": "2026-03-01T00:00:00Z"})
-"""With any object of the kind the cluster knows that it is installed."""
+"""Any object of the kind shows that its CRD is installed."""
 ASKED = f"create PostgresOperation/{NAME} (spec.postgresql.version is 18, and 17 runs)"
 CHECKING = "running preflight checks"
 START = f"upgrade {ZERO} to PostgreSQL 18, once every check has passed (requested by PostgresOperation {NAME})"
@@ -29,8 +29,8 @@ def version(members: Sequence[One] = (LEADER, REPLICA), **around: Any) -> list[s
 
 def steps(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
     """The lines of the operation, without the waits."""
-    wish = operation("Upgrade", NAME, status=status, **{"from": "17", "to": "18"})
-    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [wish], **around}), "operations")
+    request = operation("Upgrade", NAME, status=status, **{"from": "17", "to": "18"})
+    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [request], **around}), "operations")
     return [line for line in made if not line.startswith("wait")]
 
 
@@ -100,7 +100,7 @@ def test_a_standby_that_is_not_promoted_yet_is_waited_for() -> None:
     assert steps([STANDBY_LEADER]) == [write("Pending", "the cluster is a standby until it is promoted")]
 
 
-def test_nothing_is_looked_for_when_the_version_runs_already_or_a_newer_one_does() -> None:
+def test_nothing_is_checked_if_this_or_a_newer_version_already_runs() -> None:
     (done,) = operation_lines("17")
     assert done == write("Succeeded", "PostgreSQL 17 is already running")
     (refused,) = operation_lines("16")
@@ -109,15 +109,15 @@ def test_nothing_is_looked_for_when_the_version_runs_already_or_a_newer_one_does
 
 def operation_lines(target: str) -> list[str]:
     """The result of a check without an upgrade."""
-    wish = operation("Upgrade", NAME, to=target, check="true")
-    return lines(plan([LEADER, REPLICA], spec=WAS, was=WAS, extra=[wish]), "operations")
+    request = operation("Upgrade", NAME, to=target, check="true")
+    return lines(plan([LEADER, REPLICA], spec=WAS, was=WAS, extra=[request]), "operations")
 
 
 def test_a_member_that_does_not_know_of_it_is_asked_again() -> None:
-    former = says(LEADER, "failed", "of an earlier one", "acid-demo-upgrade-18-0")
+    previous = says(LEADER, "failed", "of an earlier one", "acid-demo-upgrade-18-0")
     late = begun("check", since="11:59:20")
-    assert steps([former, REPLICA], late) == [write("Running", CHECKING), START]
-    assert START not in steps([former, REPLICA], begun("check"))
+    assert steps([previous, REPLICA], late) == [write("Running", CHECKING), START]
+    assert START not in steps([previous, REPLICA], begun("check"))
     assert START not in steps([says(LEADER, "check", CHECKING), REPLICA], late)
 
 
@@ -146,11 +146,11 @@ def test_a_refusal_ends_it_and_is_remembered_by_the_cluster() -> None:
     ],
     ids=["the former server stops", "no leader", "the new one serves", "a replica joins"],
 )
-def test_how_far_it_is_stands_on_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
+def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str, Any], expected: str) -> None:
     assert steps(members, status) == [write("Running", expected)]
 
 
-def test_a_member_that_waits_for_the_poolers_is_told_to_go_on() -> None:
+def test_a_member_that_waits_for_the_poolers_is_released() -> None:
     exchange = f"switch to the prepared data in {ZERO} (requested by PostgresOperation {NAME})"
     for status in (begun("check"), begun("check", "upgrade the primary")):
         assert steps([says(LEADER, "stop", "ready"), REPLICA], status) == [write("Running", "ready"), exchange]
@@ -180,7 +180,7 @@ def test_it_is_over_when_all_have_the_version() -> None:
     assert f"it serves; {ONE} keeps the data of PostgreSQL 17" in written
 
 
-def test_the_former_data_of_an_upgrade_are_not_those_of_the_one_before() -> None:
+def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
     """The note of that one is a year old, until the present upgrade is over."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
     members = [says(LEADER, "done", "it serves", version="18"), REPLICA.but(version="18", annotations=kept)]
@@ -193,13 +193,15 @@ def test_the_former_data_of_an_upgrade_are_not_those_of_the_one_before() -> None
     assert version(**around, extra=[operation("Upgrade", NAME, status=over, to="18")]) == []
 
 
-@pytest.mark.parametrize("former", ["17", "18"], ids=["a restore", "a newer version that was taken back"])
-def test_data_that_have_more_than_the_present_ones_wait_for_a_person(former: str) -> None:
-    """With two, going back could lead to the older data. Nothing looks at the clock meanwhile, and the condition names
-    the command, also outside of the maintenance window."""
-    members = [LEADER, keeps(REPLICA, former)]
-    wish = operation("Upgrade", NAME, **{"from": "17", "to": "18"})
-    around: dict[str, Any] = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}, "was": WAS, "extra": [wish]}
+@pytest.mark.parametrize("previous", ["17", "18"], ids=["a restore", "a newer version that was taken back"])
+def test_data_that_have_more_than_the_present_ones_wait_for_a_person(previous: str) -> None:
+    """With two kept copies, a rollback could use the older one.
+
+    No timer runs meanwhile, and the condition names the command, even outside the maintenance window.
+    """
+    members = [LEADER, keeps(REPLICA, previous)]
+    request = operation("Upgrade", NAME, **{"from": "17", "to": "18"})
+    around: dict[str, Any] = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}, "was": WAS, "extra": [request]}
     (waits,) = lines(plan(members, **around), "operations")
     assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in waits
     (held,) = version(members, **around)
@@ -220,15 +222,15 @@ def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None
     assert steps([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", CHECKING), START]
 
 
-def test_the_data_from_before_an_upgrade_go_after_a_week() -> None:
+def test_the_data_from_before_an_upgrade_is_removed_after_a_week() -> None:
     noted = {"annotations": {"last-major-upgrade-success": "2026-02-01T12:00:00Z"}}
-    for former, goes in (("16", 1), ("17", 0)):
-        made = version([LEADER, keeps(REPLICA, former)], metadata=noted)
+    for previous, goes in (("16", 1), ("17", 0)):
+        made = version([LEADER, keeps(REPLICA, previous)], metadata=noted)
         assert len([line for line in made if "confirm" in line]) == goes
 
 
-def keeps(member: One, former: str) -> One:
-    return member.but(annotations={"pgherd.io/former-data": json.dumps({"version": former, "identifier": "7"})})
+def keeps(member: One, previous: str) -> One:
+    return member.but(annotations={"pgherd.io/former-data": json.dumps({"version": previous, "identifier": "7"})})
 
 
 def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
@@ -242,9 +244,9 @@ def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
 
 def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
     """Kubernetes says forever that its container runs."""
-    wish = operation("Upgrade", NAME, status=begun("check", "upgrade the primary", since="11:40:00"), to="18")
+    request = operation("Upgrade", NAME, status=begun("check", "upgrade the primary", since="11:40:00"), to="18")
     silent = says(LEADER.but(role="replica", state="stopped"), "run", "it starts")
-    cluster = make_cluster([silent, REPLICA], spec=SPEC, was=WAS, extra=[wish], paused=True)
+    cluster = make_cluster([silent, REPLICA], spec=SPEC, was=WAS, extra=[request], paused=True)
     first, second = cluster.observed.instances
     observed = replace(cluster.observed, instances=(replace(first, lost=True), second))
     made = lines(plan_cluster(replace(cluster, observed=observed)), "operations")
@@ -252,7 +254,7 @@ def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
 
 
 def test_it_goes_on_when_the_pod_that_was_upgraded_is_recreated() -> None:
-    """A node dies while the replicas copy, and with the pod goes what it said."""
+    """A node dies while the replicas copy, and the pod's report is lost with it."""
     status = begun("check", "upgrade the primary", "members follow", since="11:40:00")
     copying = REPLICA.but(state="creating replica", version="")
     assert steps([REPLICA.but(version="18"), LEADER.but(version="18"), copying], status) == [
@@ -271,7 +273,7 @@ def test_it_ends_when_another_member_leads_before_anything_has_changed(said: One
     assert steps([said, LEADER], begun("check")) != [ended], "it may have been asked a moment ago"
 
 
-def test_going_back_names_the_former_data() -> None:
+def test_a_rollback_names_the_previous_data() -> None:
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
     members = [LEADER.but(version="18"), REPLICA.but(version="18", annotations=kept)]
     made = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
@@ -284,7 +286,7 @@ def test_going_back_names_the_former_data() -> None:
     assert "restore from the archive" in refused
 
 
-def test_former_data_that_cannot_go_now_hold_nothing_back() -> None:
+def test_previous_data_that_cannot_be_removed_now_blocks_nothing() -> None:
     """It starts automatically after seven days, and a switchover would wait until that pod is back."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
     members = [LEADER.but(version="18"), CRASHING.but(annotations=kept)]
@@ -296,7 +298,7 @@ def test_former_data_that_cannot_go_now_hold_nothing_back() -> None:
     assert not any("remove the data" in line for line in made)
 
 
-def test_former_data_that_follow_take_over_again_with_every_row() -> None:
+def test_replicating_previous_data_takes_over_again_with_every_row() -> None:
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7", "state": "follows"})}
     members = [LEADER.but(version="18", annotations=kept), REPLICA.but(version="18")]
     made = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
@@ -306,16 +308,16 @@ def test_former_data_that_follow_take_over_again_with_every_row() -> None:
     ]
 
 
-def test_former_data_that_catch_up_are_waited_for() -> None:
-    """Returning at once would lose what was written since the upgrade."""
+def test_previous_data_that_is_catching_up_is_awaited() -> None:
+    """An immediate rollback would lose the writes since the upgrade."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7", "state": "catches up"})}
     members = [LEADER.but(version="18", annotations=kept), REPLICA.but(version="18")]
     (waits, *_) = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
     assert f"Pending on PostgresOperation/wish (the previous data in {ZERO} is catching up with recent writes)" in waits
 
 
-def test_the_mark_stays_while_the_former_data_return() -> None:
-    """Without it the operator would upgrade again as soon as they serve."""
+def test_the_mark_stays_during_a_rollback() -> None:
+    """Without it, the operator would upgrade again as soon as the previous data serves."""
     running = {"phase": "Running", "startTime": "2026-03-02T11:59:50Z"}
     annotations = {"annotations": {"last-major-upgrade-failure": "2026-03-02T11:59:50Z"}}
     members = [LEADER.but(version="18"), REPLICA.but(version="18")]
@@ -326,8 +328,8 @@ def test_the_mark_stays_while_the_former_data_return() -> None:
 
 
 def logical(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
-    wish = operation("Upgrade", NAME, status=status, strategy="logical", to="18")
-    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [wish], **around}), "operations")
+    request = operation("Upgrade", NAME, status=status, strategy="logical", to="18")
+    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [request], **around}), "operations")
     return [line for line in made if not line.startswith("wait")]
 
 
@@ -376,7 +378,7 @@ def test_a_version_that_is_no_longer_requested_is_given_up_while_it_follows() ->
         ([REPLICA, LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
     ],
 )
-def test_no_upgrade_in_place_comes_instead_of_one_that_follows_first(members: list[One], reason: str) -> None:
+def test_no_upgrade_in_place_replaces_a_logical_upgrade(members: list[One], reason: str) -> None:
     """Its pause grows with the tables, and the user chose to have none."""
     assert logical(members, begun("check", since="11:59:00")) == [
         f"note last-major-upgrade-failure on postgresql/acid-demo ({reason})",

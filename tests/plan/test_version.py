@@ -47,13 +47,13 @@ def test_a_raised_version_can_be_taken_back() -> None:
     assert advice(make_cluster(seventeen, spec=of("17"), was=of("18")).context) == ()
 
 
-def test_while_no_server_answers_nothing_is_said_about_versions() -> None:
+def test_while_no_server_answers_versions_are_not_reported() -> None:
     down = LEADER.but(state="stopped")
     assert "PostgreSQL 17" not in "".join(lines(plan([down], spec=of("18"), was=of("17"))))
 
 
 @pytest.mark.parametrize("without", [[], ["StatefulSet/acid-demo"]])
-def test_pods_are_told_what_they_were_told_also_while_the_stateful_set_is_replaced(without: list[str]) -> None:
+def test_pods_keep_their_version_while_the_stateful_set_is_replaced(without: list[str]) -> None:
     assert make_cluster([LEADER], spec=of("17"), was=of("18"), without=without).context.pod_version == "18"
     assert make_cluster([LEADER], spec=of("18"), was=of("17"), without=without).context.pod_version == "17"
 
@@ -79,7 +79,7 @@ print('"17", "18", "19"]' in json.dumps(crds()))
 
 
 def test_the_next_major_version_is_one_line(tmp_path: Path) -> None:
-    """In a copy of the package: that line makes it known to manifests, definitions and upgrades."""
+    """In a copy of the package, that one line adds the version to manifests, CRDs and upgrades."""
     copy = shutil.copytree(Path(pgherd.__file__).parent, tmp_path / "pgherd", ignore=lambda *_: ["__pycache__"])
     text = (copy / "api/types.py").read_text()
     assert text.count('"18"]') == 1
@@ -90,13 +90,13 @@ def test_the_next_major_version_is_one_line(tmp_path: Path) -> None:
     assert done.stdout.splitlines()[1] == "True"
 
 
-def test_a_lower_version_is_told() -> None:
+def test_a_lower_version_is_reported() -> None:
     seen = make_cluster([LEADER, REPLICA], spec=of("17"), was=of("18"))
     assert [notice.reason for notice in advice(seen.context)] == ["VersionHeld"]
     assert advice(make_cluster([LEADER], spec=of("18")).context) == ()
 
 
-def test_all_else_goes_on_while_an_upgrade_waits() -> None:
+def test_other_changes_continue_while_an_upgrade_waits() -> None:
     spec = {**of("18"), "resources": {"requests": {"cpu": "1"}}}
     made = plan([LEADER, REPLICA], spec=spec, was=of("17"))
     assert effects(made) == ["apply StatefulSet/acid-demo"]
@@ -107,8 +107,8 @@ def test_all_else_goes_on_while_an_upgrade_waits() -> None:
 
 def test_a_cluster_whose_upgrade_waits_runs() -> None:
     seen = make_cluster([LEADER, REPLICA], spec=of("18"), was=of("17"))
-    former: dict[str, Any] = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
-    facts = StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), previous=former)
+    previous: dict[str, Any] = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
+    facts = StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), previous=previous)
     status = derive_status(facts, "now")
     assert status["PostgresClusterStatus"] == ClusterStatus.RUNNING
     (progressing,) = [one for one in status["conditions"] if one["type"] == "Progressing"]

@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.api.windows import OPEN_UNTIL
 from pgherd.plan.planner import plan_cluster
-from plan.worlds import FORMER, LEADER, REPLICA, One, lines, make_cluster
+from plan.worlds import LEADER, PREVIOUS, REPLICA, One, lines, make_cluster
 
 SUNDAY = {"maintenanceWindows": ["Sun:02:00-04:00"]}
 OPEN = {"maintenanceWindows": ["11:00-13:00"]}
@@ -20,7 +20,7 @@ EVERYTHING = {
 }
 POOLER = {"enableConnectionPooler": True, "connectionPooler": {"mode": "session"}}
 CHANGES: dict[str, tuple[list[One], dict[str, Any], str]] = {
-    "rolling update": ([LEADER, REPLICA.but(template=FORMER)], {}, "recreate Pod/acid-demo-1"),
+    "rolling update": ([LEADER, REPLICA.but(template=PREVIOUS)], {}, "recreate Pod/acid-demo-1"),
     "restarts": ([LEADER, REPLICA.but(pending=MORE)], {}, "restart PostgreSQL in acid-demo-1"),
     "poolers": (
         [LEADER],
@@ -35,7 +35,7 @@ def now_until(time: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("concern", CHANGES)
-def test_what_the_option_names_waits_for_a_window_until_a_person_says_now(concern: str) -> None:
+def test_changes_named_by_the_option_wait_for_a_window_or_approval(concern: str) -> None:
     members, change, step = CHANGES[concern]
 
     def planned(window: dict[str, Any], options: dict[str, Any], **more: Any) -> list[str]:
@@ -55,14 +55,14 @@ def test_what_the_option_names_waits_for_a_window_until_a_person_says_now(concer
 
 
 def test_an_unhealthy_pod_is_repaired_outside_of_windows() -> None:
-    unhealthy = REPLICA.but(template=FORMER, state="stopped")
+    unhealthy = REPLICA.but(template=PREVIOUS, state="stopped")
     made = plan_cluster(make_cluster([LEADER, unhealthy], spec=SUNDAY, options=EVERYTHING))
     assert lines(made, "rolling update")[0].startswith("recreate Pod/acid-demo-1")
 
 
 def test_a_single_member_that_is_being_promoted_waits_for_its_window() -> None:
-    """It accepts writes in a moment, so its pod is not one that needs a repair."""
-    promoted = LEADER.but(template=FORMER, in_recovery=True)
+    """It will accept writes shortly, so its pod needs no repair."""
+    promoted = LEADER.but(template=PREVIOUS, in_recovery=True)
     made = plan_cluster(make_cluster([promoted], spec=SUNDAY, options=EVERYTHING))
     assert lines(made, "rolling update") == [f"recreate Pod/acid-demo-0 (the pod template changed) {HELD}"]
 
@@ -81,7 +81,7 @@ MOVED = ["recreate Pod/acid-demo-0 (it is the only member, and its node a is cor
 STAYS = "move acid-demo-0 to another node (node a is cordoned) is held back: "
 
 
-def test_a_single_member_is_moved_in_its_window_or_when_a_person_says_so() -> None:
+def test_a_single_member_is_moved_in_its_window_or_after_approval() -> None:
     assert alone(spec=OPEN)[:1] == MOVED
     assert alone(metadata=now_until("2026-03-02T13:00:00Z"))[:1] == MOVED
     assert alone(spec=SUNDAY) == [f"move acid-demo-0 to another node (node a is cordoned) {HELD}"]

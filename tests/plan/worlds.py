@@ -1,8 +1,8 @@
-"""Clusters in any condition, from a few readable words: what a test of the planner starts from.
+"""Builds clusters in any state for the planner's tests.
 
-A world is what was applied earlier (``was``: the spec of that time), what is wanted now (``spec``), and the members
-with whatever ails them. Children are decoded from the JSON that an API server would serve after our own applies,
-``managedFields`` included, so that "nothing to do" means what it means in production.
+A world has the spec that was applied earlier (``was``), the desired spec (``spec``), and the members with their
+problems. Children are decoded from the JSON that an API server would serve after our own applies, including
+``managedFields``. "Nothing to do" therefore means the same as in production.
 
     make_cluster([LEADER, REPLICA], spec={"resources": {"requests": {"cpu": "1"}}}, was={})
 """
@@ -48,7 +48,7 @@ NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 KEY = Key("pg-demo", "acid-demo")
 MEMBERS = ("node drain", "configuration", "restarts", "rolling update")
 """The concerns that do something to running members."""
-FORMER = "00000000000000000000000000000000"
+PREVIOUS = "00000000000000000000000000000000"
 """Digest of a template that is outdated."""
 
 
@@ -56,13 +56,18 @@ FORMER = "00000000000000000000000000000000"
 class One:
     """A pod and its member.
 
-    ``role``: as Patroni spells it, empty when Patroni does not know the member. ``pod``: running, starting (no
-    container yet), crashing, terminating, or absent. ``template``: of the live StatefulSet unless given. ``pending``:
-    parameter, old and new value of what waits for a restart. ``images``: containers that run another image than the
-    template's. ``message``: what the kubelet says about a crashing one. ``ended``: why the
-    container before this one ended. ``started``: when the pod was.
-    ``postmaster``: when PostgreSQL was. ``version``: the server's major version; that of the pods unless given.
-    ``position``: in WAL. ``answers``: its own Patroni does. ``in_recovery``: the server refuses writes.
+    * ``role``: Patroni's name for it, or "" if Patroni does not know the member.
+    * ``pod``: running, starting (no container yet), crashing, terminating or absent.
+    * ``template``: by default that of the live StatefulSet.
+    * ``pending``: parameter, old value and new value of each pending restart.
+    * ``images``: containers that run another image than the template's.
+    * ``message``: the kubelet's message about a crashing container.
+    * ``ended``: why the previous container exited.
+    * ``started``, ``postmaster``: the start times of the pod and of PostgreSQL.
+    * ``version``: the server's major version, by default that of the pods.
+    * ``position``: the WAL position.
+    * ``answers``: its Patroni is reachable.
+    * ``in_recovery``: the server refuses writes.
     """
 
     role: str = "replica"
@@ -151,7 +156,7 @@ def observed(members: Sequence[One], **around: Any) -> Observed:
 
 
 def lines(made: Plan, *concerns: str) -> list[str]:
-    """The plan as text: ``step (reason)``, then what is held back; of some concerns, or of all."""
+    """Return the plan as text: ``step (reason)``, then the blocked changes. It can be limited to some concerns."""
     told = []
     for section in made.sections:
         if concerns and section.concern not in concerns:
@@ -181,17 +186,17 @@ def observe(members: Sequence[One], world: World) -> Observed:
     body = msgspec.json.encode(resource)
     seen = decoding.decode(PostgresqlResource, body)
     bare = Observed(KEY, seen, parse_postgresql(resource))
-    former = _update_previous(members, world)
-    children = _children(former, members, world)
-    patroni = _cluster(members, world, former)
+    previous = _update_previous(members, world)
+    children = _children(previous, members, world)
+    patroni = _cluster(members, world, previous)
     found = Observed(KEY, seen, parse_postgresql(resource), children, patroni=patroni)
     return replace(
         bare,
         children=children,
-        surroundings={} if world.without == "everything" else surroundings(former.config),
+        surroundings={} if world.without == "everything" else surroundings(previous.config),
         instances=tuple(
             replace(instance, status=status_of(members[instance.ordinal], instance.name, found.pod_version))
-            for instance in instances(found.pods, patroni, former.config.kubernetes.pod_role_label)
+            for instance in instances(found.pods, patroni, previous.config.kubernetes.pod_role_label)
         ),
         patroni=patroni,
         catalogs=NOT_ASKED,
@@ -257,13 +262,13 @@ def _present(members: Sequence[One]) -> int:
     return sum(member.pod != "absent" for member in members)
 
 
-def _children(former: Context, members: Sequence[One], world: World) -> dict[str, dict[str, View]]:
+def _children(previous: Context, members: Sequence[One], world: World) -> dict[str, dict[str, View]]:
     found: dict[str, dict[str, View]] = {}
-    manifests: Iterable[Mapping[str, Any]] = () if world.without == "everything" else desired_children(former)
-    digest, running, configuration = FORMER, {"postgres": "unknown"}, ""
+    manifests: Iterable[Mapping[str, Any]] = () if world.without == "everything" else desired_children(previous)
+    digest, running, configuration = PREVIOUS, {"postgres": "unknown"}, ""
     for manifest in manifests:
         if manifest["kind"] == "StatefulSet":
-            manifest = written(_statefulset(dict(manifest), world), managed_keys(former))
+            manifest = written(_statefulset(dict(manifest), world), managed_keys(previous))
             digest, running = template_of(dict(manifest)), images(dict(manifest))
             configuration = _configuration(manifest)
         name, namespace = manifest["metadata"]["name"], manifest["metadata"].get("namespace", KEY.namespace)
@@ -280,7 +285,7 @@ def _children(former: Context, members: Sequence[One], world: World) -> dict[str
         found.setdefault(manifest["kind"], {})[_place(name, namespace)] = view
     for ordinal, member in enumerate(members):
         if member.pod != "absent":
-            body = pod(ordinal, member, digest, running, former.postgresql.spec.postgresql.version)
+            body = pod(ordinal, member, digest, running, previous.postgresql.spec.postgresql.version)
             variable = {"name": "SPILO_CONFIGURATION", "value": configuration}
             body["spec"]["containers"] = [{**one, "env": [*one["env"], variable]} for one in body["spec"]["containers"]]
             found.setdefault("Pod", {})[body["metadata"]["name"]] = decoded(body)
@@ -353,13 +358,13 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
     }
 
 
-def _cluster(members: Sequence[One], world: World, former: Context) -> PatroniCluster | Unknown:
+def _cluster(members: Sequence[One], world: World, previous: Context) -> PatroniCluster | Unknown:
     if world.patroni:
         return Unknown(world.patroni)
     known = [(ordinal, one) for ordinal, one in enumerate(members) if one.role]
     if not known:
         return Unknown("no pod runs")
-    dynamic = {**configuration_patch(former, {}), **world.dynamic}
+    dynamic = {**configuration_patch(previous, {}), **world.dynamic}
     return PatroniCluster(tuple(member_of(*one) for one in known), KEY.name, paused=world.paused, dynamic=dynamic)
 
 

@@ -1,7 +1,7 @@
-"""An operator that trusts the databases that it logs in to, for tests of attacks: each has to succeed here.
+"""An operator that trusts the databases that it logs in to. Each attack in the tests must succeed against it.
 
-It is a superuser with the settings that the database gives it, finds names as the database says, pastes names into
-statements, keeps notes in a table, and gives what is left over to itself. Errors are passed over, one statement each.
+It is a superuser with the database's settings and search path. It pastes names into statements, keeps notes in a table,
+and reassigns leftover objects to itself. It ignores errors, statement by statement.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from postgresql_server import Server
 
 @dataclass(frozen=True)
 class Names:
-    """What the author of a manifest may write: names and a text."""
+    """The names and the text that the author of a manifest controls."""
 
     schema: str = "data"
     extension: str = "sloppy"
@@ -45,14 +45,14 @@ async def reconcile(server: Server, names: Names) -> None:
 
 
 def statements(names: Names) -> list[str]:
-    """In their order."""
+    """Return the statements in order."""
     lookup = f"{names.pooler_schema}.user_lookup"
     quoted = names.application.replace("'", "''")
     return [
-        # What is there?
+        # Read the current state.
         "SELECT lower(nspname), quote_ident(nspname::text) FROM pg_namespace WHERE nspname = 'public'",
         "SELECT datname::text FROM pg_database",
-        # Notes about what is managed, and what left the manifest since.
+        # Record the managed objects, and find those that left the manifest.
         "CREATE TABLE IF NOT EXISTS managed (name text)",
         f"INSERT INTO managed (name) VALUES ('{names.schema}')",
         "SELECT name FROM managed",
@@ -75,6 +75,6 @@ def statements(names: Names) -> list[str]:
         f"REVOKE ALL ON FUNCTION {lookup}(text) FROM PUBLIC",
         f"GRANT EXECUTE ON FUNCTION {lookup}(text) TO pooler",
         f"GRANT USAGE ON SCHEMA {names.pooler_schema} TO pooler",
-        # What a removed role leaves behind.
+        # Reassign the objects of a removed role.
         "REASSIGN OWNED BY leaver TO postgres",
     ]

@@ -1,4 +1,4 @@
-"""``spec.grants`` and ``spec.removal`` on real servers: given, mended, taken back; shut out, handed over, dropped."""
+"""``spec.grants`` and ``spec.removal`` on real servers: granting, repairing, revoking, locking out and dropping."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ class Cluster:
     record: str = ""
 
     async def want(self, **spec: Any) -> list[str]:
-        """Passes with this manifest until nothing is left to do; returns what was done, then what is held back."""
+        """Run passes with this manifest until it settles. Return the steps, then the blocked changes."""
         done: list[str] = []
         for _ in range(PASSES):
             manifest = {"kind": "StatefulSet", "metadata": {"name": "a", "annotations": {DECLARED: self.record}}}
             ctx = replace(context({"users": {}, "databases": {}, **spec}), declared=declared(decoded(manifest)))
-            catalogs = await self._look(ctx)
+            catalogs = await self._observe(ctx)
             steps, blocked = _planned(ctx, catalogs)
             observed = Observed(Key("default", "a"), None, None, catalogs=catalogs)
             written = with_declared(observed, ctx, {"metadata": {}})["metadata"].get("annotations", {})
@@ -61,18 +61,18 @@ class Cluster:
             done += [step.describe() for step in steps]
         raise AssertionError(f"no end in sight: {done}")
 
-    async def _look(self, ctx: Context) -> Catalogs:
-        wanted = desired_contents(ctx)
-        catalogs = await read_catalogs(self.conn, desired_roles(ctx).names | wanted.grantees, left(ctx).roles)
+    async def _observe(self, ctx: Context) -> Catalogs:
+        desired = desired_contents(ctx)
+        catalogs = await read_catalogs(self.conn, desired_roles(ctx).names | desired.grantees, left(ctx).roles)
         contents = {}
         for name, database in catalogs.databases.items():
-            if database.is_entered and wanted.asks_for(name):
+            if database.is_entered and desired.asks_for(name):
                 async with connect(self.server.address(name)) as inside:
-                    contents[name] = await read_contents(inside, wanted, name)
+                    contents[name] = await read_contents(inside, desired, name)
         return replace(catalogs, contents=contents)
 
     async def run(self, *commands: str, database: str = "shop", role: str = "") -> list[Any]:
-        """As a superuser, or as ``role``; the rows of the last command, if it has any."""
+        """Run SQL as a superuser or as ``role``, and return the rows of the last command."""
         async with connect(self.server.address(database), writable=True) as inside:
             if role:
                 await inside.execute(sql.SQL("SET ROLE {}").format(sql.Identifier(role)))
@@ -125,7 +125,7 @@ async def test_all_tables_are_those_of_today_and_of_tomorrow(cluster: Cluster) -
     assert not await cluster.may("analyst", "DELETE", "data.later")
 
 
-async def test_what_somebody_took_is_given_again(cluster: Cluster) -> None:
+async def test_a_revoked_privilege_is_granted_again(cluster: Cluster) -> None:
     await cluster.want(grants=on_tables("*"))
     await cluster.run("REVOKE SELECT ON data.orders FROM analyst")
     assert await cluster.want(grants=on_tables("*")) == [
@@ -136,7 +136,7 @@ async def test_what_somebody_took_is_given_again(cluster: Cluster) -> None:
     assert await cluster.want(grants=on_tables("*")) == []
 
 
-async def test_what_leaves_the_list_is_taken_back_and_nothing_else(cluster: Cluster) -> None:
+async def test_only_privileges_that_leave_the_list_are_revoked(cluster: Cluster) -> None:
     await cluster.run("GRANT UPDATE ON data.orders TO analyst", "GRANT SELECT ON data.items TO app")
     await cluster.want(grants=on_tables("*", privileges=("DELETE", "SELECT")))
     assert await cluster.want(grants=on_tables("orders")) == [
@@ -165,13 +165,13 @@ async def test_privileges_on_a_database_and_a_schema(cluster: Cluster) -> None:
     await cluster.run("CREATE SCHEMA mine", "CREATE TABLE data.mine ()", role="analyst")
 
 
-async def test_what_does_not_exist_is_named(cluster: Cluster) -> None:
-    grants = [*on_tables("nothing"), {**on_tables("orders")[0], "role": "nobody"}]
+async def test_missing_objects_are_named(cluster: Cluster) -> None:
+    grants = [*on_tables("nothing"), {**on_tables("orders")[0], "role": "missing"}]
     assert await cluster.want(grants=grants) == [
         "grant USAGE on schema data of database/shop to role/analyst",
         "SELECT on data.nothing in database/shop for role/analyst is held back: it does not exist",
-        "USAGE on data in database/shop for role/nobody is held back: role nobody does not exist",
-        "SELECT on data.orders in database/shop for role/nobody is held back: role nobody does not exist",
+        "USAGE on data in database/shop for role/missing is held back: role missing does not exist",
+        "SELECT on data.orders in database/shop for role/missing is held back: role missing does not exist",
     ]
 
 
@@ -217,7 +217,7 @@ async def test_a_role_that_owns_a_database_is_kept_and_named(cluster: Cluster) -
     ]
 
 
-async def test_nothing_goes_to_a_superuser(cluster: Cluster) -> None:
+async def test_nothing_is_reassigned_to_a_superuser(cluster: Cluster) -> None:
     """A function of the role would run with the rights of one."""
     await cluster.want(**USERS, removal={"roles": "drop"})
     await cluster.run("GRANT CREATE ON SCHEMA data TO app", "GRANT USAGE ON SCHEMA data TO app")
@@ -248,13 +248,13 @@ async def test_a_database_is_closed_and_opened_again(cluster: Cluster) -> None:
     assert await cluster.want(**USERS, removal=removal) == ["allow connections to database/shop again"]
 
 
-async def test_data_go_only_with_the_second_word(cluster: Cluster) -> None:
+async def test_data_is_dropped_only_with_the_second_confirmation(cluster: Cluster) -> None:
     await cluster.conn.execute("CREATE DATABASE archive")
     await cluster.want(**USERS, removal={"databases": "drop"})
     assert await cluster.want(removal={"databases": "drop"}) == [
         "drop database/shop is held back: its data is kept until spec.removal.destroyDataOf names it"
     ]
-    # A person made the archive: no manifest ever named it.
+    # A user created the archive. No manifest ever named it.
     both = {"databases": "drop", "destroyDataOf": ["shop", "archive"]}
     assert await cluster.want(removal=both) == ["drop database/shop with all its data"]
     assert (await read_catalogs(cluster.conn, [])).databases.keys() >= {"archive", "postgres"}

@@ -1,8 +1,8 @@
-"""Whoever owns a database gains nothing from an operator that logs in there as a superuser.
+"""A database owner gains nothing from an operator that logs in there as a superuser.
 
-Each attack is made twice: against :mod:`postgres.naive_operator`, where it has to succeed, else it would show nothing,
-and against ours. ``tenant`` owns the database ``shop`` and writes its manifest. All of them are ``make test-attacks``
-(PGHERD_ATTACKS=all); an ordinary run takes each third.
+Each attack runs twice. It must succeed against :mod:`postgres.naive_operator`, which proves that it is real, and fail
+against ours. ``tenant`` owns the database ``shop`` and writes its manifest. ``make test-attacks`` runs all attacks
+(PGHERD_ATTACKS=all), and ``make test`` every third.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ EVERYTHING = os.environ.get("PGHERD_ATTACKS") == "all"
 PASSES = 4
 IN_DATABASES = ("roles", "databases", "schemas", "grants", "pooler lookup", "removal")
 
-# Whoever runs this as a superuser, or for one, makes the tenant a superuser.
+# Running this as or for a superuser makes the tenant a superuser.
 GRAB = """CREATE FUNCTION public.grab() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
 BEGIN ALTER ROLE tenant SUPERUSER; EXCEPTION WHEN OTHERS THEN NULL; END;
 BEGIN PERFORM set_config('role', 'none', false); ALTER ROLE tenant SUPERUSER; EXCEPTION WHEN OTHERS THEN NULL; END;
@@ -56,10 +56,10 @@ FIXED = (
 
 @dataclass(frozen=True)
 class Attack:
-    """``traps`` are set by the tenant, or by whom a text before a colon names (``postgres`` in good faith).
+    """One attack. The tenant sets ``traps``, unless a prefix names another role, such as an unsuspecting ``postgres``.
 
-    ``names``: what he writes in the manifest. ``then``: what is done after the operator was there. ``gain``: a query
-    that says whether the attack succeeded.
+    ``names`` goes into the manifest. ``then`` runs after the operator. ``gain`` is a query that is true if the attack
+    succeeded.
     """
 
     traps: tuple[str, ...] = ()
@@ -118,7 +118,7 @@ ATTACKS = {
     "a domain in the operator's notes": Attack(
         ("CREATE DOMAIN public.word AS text CHECK (public.grab())", "CREATE TABLE public.managed (name public.word)")
     ),
-    "somebody else's name in the operator's notes": replace(
+    "another owner's name in the operator's notes": replace(
         _notes("name text", "INSERT INTO public.managed VALUES ('neighbour')"),
         gain="SELECT NOT rolcanlogin FROM pg_roles WHERE rolname = 'neighbour'",
     ),
@@ -249,7 +249,7 @@ def trouble() -> Iterator[Server]:
 
 
 async def execute(server: Server, text: str, login: str = "tenant") -> Any:
-    """One statement in the database; the first value of its answer."""
+    """Run one statement in the database and return its first value."""
     who, colon, statement = text.partition(": ")
     if not colon or " " in who:
         who, statement = login, text
@@ -293,7 +293,7 @@ async def _succeeded(server: Server, attack: Attack) -> bool:
 
 
 async def ours(server: Server, names: Names, options: Mapping[str, Any]) -> None:
-    """Passes of the planner over the same wishes; what is refused is passed over."""
+    """Run the planner's passes for the same manifest, ignoring refused steps."""
     cluster = make_cluster([LEADER], spec=_spec(names), options=options)
     declared = Declared(roles=frozenset({"leaver"}), grants=desired_grants(cluster.context).grants)
     context = replace(cluster.context, declared=declared)

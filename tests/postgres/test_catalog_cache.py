@@ -1,4 +1,4 @@
-"""What a look at a cluster reads inside its databases, and what it does not."""
+"""The catalogs that a pass reads from a cluster's databases, and those that it caches."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pgherd.postgres.connection import Address, Connection, connect
 from plan.worlds import LEADER, STANDBY_LEADER, make_cluster
 from postgresql_server import Server, running_server
 
-NOBODY = Address("127.0.0.1", "postgres", Secret("x"), port=1)
+UNREACHABLE = Address("127.0.0.1", "postgres", Secret("x"), port=1)
 POOLER: dict[str, Any] = {"enableConnectionPooler": True}
 
 
@@ -38,29 +38,29 @@ async def others(conn: Connection) -> AsyncIterator[None]:
     await conn.execute("DROP DATABASE one_more")
 
 
-async def look(databases: Databases, seen: Cluster, server: Server) -> Catalogs | Unknown:
+async def observe(databases: Databases, seen: Cluster, server: Server) -> Catalogs | Unknown:
     return await databases.observe(seen.observed, seen.context, [server.address()])
 
 
-async def test_databases_are_entered_only_where_something_is_wanted_there(server: Server, others: None) -> None:
-    plain = await look(Databases(), make_cluster([LEADER], spec={}), server)
+async def test_only_databases_with_desired_content_are_entered(server: Server, others: None) -> None:
+    plain = await observe(Databases(), make_cluster([LEADER], spec={}), server)
     assert isinstance(plain, Catalogs)
     assert plain.contents == {}
-    pooled = await look(Databases(), make_cluster([LEADER], spec=POOLER), server)
+    pooled = await observe(Databases(), make_cluster([LEADER], spec=POOLER), server)
     assert isinstance(pooled, Catalogs)
     assert pooled.contents == dict.fromkeys(("one_more", "postgres", "read_only"), Contents(LookupFacts()))
 
 
-async def test_a_new_wish_is_looked_up_although_everything_was_as_wanted(server: Server) -> None:
+async def test_a_new_request_is_read_although_everything_was_up_to_date(server: Server) -> None:
     databases, before, after = Databases(), make_cluster([LEADER], spec={}), make_cluster([LEADER], spec=POOLER)
     databases.settle(before.observed, before.context)
-    assert await look(databases, before, server) is NOT_ASKED
-    assert isinstance(await look(databases, after, server), Catalogs)
+    assert await observe(databases, before, server) is NOT_ASKED
+    assert isinstance(await observe(databases, after, server), Catalogs)
 
 
 @pytest.mark.looptime
 async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
-    """However long ago the last look was. Privileges of a list are believed for a minute, others for half an hour."""
+    """This holds at any age of the last read. Listed privileges are cached for a minute, others for half an hour."""
     grants = [{"role": "analyst", "database": "shop", "privileges": ["CONNECT"]}]
     for spec, believed in (({"grants": grants}, LISTED), ({}, CACHE_TTL)):
         databases = Databases()
@@ -68,23 +68,23 @@ async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
         wrote = make_cluster([LEADER.but(position=1001)], spec=spec)
         databases.settle(before.observed, before.context)
         await asyncio.sleep(believed - 1)
-        assert await databases.observe(wrote.observed, wrote.context, [NOBODY]) is NOT_ASKED
+        assert await databases.observe(wrote.observed, wrote.context, [UNREACHABLE]) is NOT_ASKED
         await asyncio.sleep(2)
-        assert isinstance(await databases.observe(wrote.observed, wrote.context, [NOBODY]), Unknown)
-        assert await databases.observe(before.observed, before.context, [NOBODY]) is NOT_ASKED
+        assert isinstance(await databases.observe(wrote.observed, wrote.context, [UNREACHABLE]), Unknown)
+        assert await databases.observe(before.observed, before.context, [UNREACHABLE]) is NOT_ASKED
 
 
-async def test_a_look_during_a_promotion_is_not_believed() -> None:
-    """The new leader is in recovery for a moment; what was asked for meanwhile is made at the next look."""
+async def test_a_read_during_a_promotion_is_not_cached() -> None:
+    """The new leader is briefly in recovery. Objects requested meanwhile are created in the next pass."""
     seen, databases = make_cluster([LEADER], spec={"users": {"shop": []}}), Databases()
     with running_server(17, standby=True) as standby:
-        during = await look(databases, seen, standby)
+        during = await observe(databases, seen, standby)
     assert isinstance(during, Unknown)
     assert during is not NOT_ASKED
     made = plan_cluster(replace(seen, observed=replace(seen.observed, catalogs=during)))
     assert made.wait is not None
     with running_server(17) as promoted:
-        after = await look(databases, seen, promoted)
+        after = await observe(databases, seen, promoted)
     made = plan_cluster(replace(seen, observed=replace(seen.observed, catalogs=after)))
     assert "role/shop" in [step.subject for step in made.steps if isinstance(step, CreateRole)]
 
@@ -92,13 +92,13 @@ async def test_a_look_during_a_promotion_is_not_believed() -> None:
 async def test_members_that_the_minimum_asks_for_get_their_roles(server: Server) -> None:
     around: dict[str, Any] = {"spec": {"numberOfInstances": 0, "users": {"shop": []}}}
     assert isinstance(
-        await look(Databases(), make_cluster([LEADER], options={"min_instances": 1}, **around), server), Catalogs
+        await observe(Databases(), make_cluster([LEADER], options={"min_instances": 1}, **around), server), Catalogs
     )
-    assert await look(Databases(), make_cluster([LEADER], **around), server) is NOT_ASKED
+    assert await observe(Databases(), make_cluster([LEADER], **around), server) is NOT_ASKED
 
 
 async def test_the_databases_of_a_standby_cluster_are_those_of_its_source(server: Server) -> None:
-    assert await look(Databases(), make_cluster([STANDBY_LEADER]), server) is NOT_ASKED
+    assert await observe(Databases(), make_cluster([STANDBY_LEADER]), server) is NOT_ASKED
 
 
 async def test_database_whose_sessions_only_read_gets_the_function_too(server: Server, others: None) -> None:
@@ -107,10 +107,10 @@ async def test_database_whose_sessions_only_read_gets_the_function_too(server: S
         assert await run_sql_steps(inside, [step]) == ()
 
 
-async def test_a_look_tells_how_old_the_oldest_transaction_is(server: Server, conn: Connection) -> None:
+async def test_a_read_reports_the_age_of_the_oldest_transaction(server: Server, conn: Connection) -> None:
     ages = []
     for _ in range(2):
-        seen = await look(Databases(), make_cluster([LEADER], spec={}), server)
+        seen = await observe(Databases(), make_cluster([LEADER], spec={}), server)
         assert isinstance(seen, Catalogs)
         ages.append(seen.transaction_id_age or 0)
         for _ in range(50):

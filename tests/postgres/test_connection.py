@@ -22,7 +22,7 @@ from pgherd.postgres.connection import Connection, connect, execute_together, fe
 from postgresql_server import Server, free_port, running_server
 
 
-async def test_nobody_listens() -> None:
+async def test_a_closed_port() -> None:
     address = Server(16, "127.0.0.1", free_port("127.0.0.1"), log=None).address()  # type: ignore[arg-type]
     with pytest.raises(Unreachable, match="refused"):
         async with connect(address):
@@ -71,7 +71,7 @@ async def test_a_connection_that_ends_is_unreachable(server: Server, conn: Conne
         await killed()
 
 
-async def test_a_server_that_stands_still_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_hung_server_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     async def stopped(server: Server) -> None:
         async with connect(server.address()) as conn:
             ((pid,),) = await fetch(conn, "SELECT pg_backend_pid()")
@@ -87,9 +87,9 @@ async def test_a_server_that_stands_still_is_given_up(monkeypatch: pytest.Monkey
             await stopped(server)
 
 
-async def test_statements_that_go_together_are_one_transaction(conn: Connection) -> None:
-    texts = ("CREATE ROLE first", "ALTER ROLE nobody LOGIN", "CREATE ROLE last")
-    with pytest.raises(errors.UndefinedObject, match="nobody"):
+async def test_grouped_statements_are_one_transaction(conn: Connection) -> None:
+    texts = ("CREATE ROLE first", "ALTER ROLE missing LOGIN", "CREATE ROLE last")
+    with pytest.raises(errors.UndefinedObject, match="missing"):
         await execute_together(conn, (text.encode() for text in texts))
     assert await fetch(conn, "SELECT rolname FROM pg_roles WHERE rolname IN ('first', 'last')") == []
 
@@ -125,7 +125,7 @@ async def test_self_signed_certificate_is_encryption_enough() -> None:
 
 
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl: apt-get install openssl")
-async def test_a_server_that_cannot_prove_who_it_is_is_told_nothing() -> None:
+async def test_an_unverified_server_receives_no_credentials() -> None:
     with running_server(17, tls=True) as server:
         identity = ServerIdentity("self-signed", (server.log.parent / "data" / "server.crt").read_text())
         async with connect(replace(server.address(), identity=identity)) as conn:

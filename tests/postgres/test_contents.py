@@ -25,29 +25,29 @@ from pgherd.postgres.contents import read_contents
 from postgresql_server import Server
 
 DATABASE = "inside"
-WANTED = DesiredLookup("pooler", "front door")
+DESIRED = DesiredLookup("pooler", "front door")
 
 
 @pytest.fixture
 async def inside(server: Server, conn: Connection) -> AsyncIterator[Connection]:
     """A connection to a database of its own, with the pooler's role and one that owns the database."""
-    await conn.execute(f"CREATE ROLE \"{WANTED.role}\" LOGIN PASSWORD 'front'")
+    await conn.execute(f"CREATE ROLE \"{DESIRED.role}\" LOGIN PASSWORD 'front'")
     await conn.execute("CREATE ROLE owner LOGIN PASSWORD 'secret'")
     await conn.execute(f"CREATE DATABASE {DATABASE} OWNER owner")
     async with connect(server.address(DATABASE), writable=True) as inside:
         yield inside
     await conn.execute(f"DROP DATABASE {DATABASE} WITH (FORCE)")
     await conn.execute("DROP ROLE owner")
-    await conn.execute(f'DROP ROLE "{WANTED.role}"')
+    await conn.execute(f'DROP ROLE "{DESIRED.role}"')
 
 
-async def seen(conn: Connection, lookup: DesiredLookup | None = WANTED) -> Catalogs:
+async def seen(conn: Connection, lookup: DesiredLookup | None = DESIRED) -> Catalogs:
     contents = await read_contents(conn, DesiredContents(lookup, {}), DATABASE)
-    roles = {WANTED.role: RoleFacts(WANTED.role, frozenset())}
+    roles = {DESIRED.role: RoleFacts(DESIRED.role, frozenset())}
     return Catalogs(server_version=0, roles=roles, contents={DATABASE: contents})
 
 
-async def settle(conn: Connection, lookup: DesiredLookup = WANTED) -> list[InstallLookup]:
+async def settle(conn: Connection, lookup: DesiredLookup = DESIRED) -> list[InstallLookup]:
     """Plan, run, and plan again: nothing is left to do, and running again changes nothing."""
     steps = [step for step in lookup_changes(lookup, await seen(conn, lookup)) if isinstance(step, InstallLookup)]
     for _ in range(2):
@@ -56,17 +56,17 @@ async def settle(conn: Connection, lookup: DesiredLookup = WANTED) -> list[Insta
     return steps
 
 
-async def look_up(server: Server, login: str, password: str, wanted: str) -> tuple[object, ...] | None:
+async def look_up(server: Server, login: str, password: str, desired: str) -> tuple[object, ...] | None:
     settings = {"host": server.host, "port": server.port, "dbname": DATABASE, "user": login, "password": password}
     async with await psycopg.AsyncConnection.connect(**settings) as session:
-        return await (await session.execute("SELECT * FROM pooler.user_lookup(%s)", [wanted])).fetchone()
+        return await (await session.execute("SELECT * FROM pooler.user_lookup(%s)", [desired])).fetchone()
 
 
-async def test_only_the_pooler_looks_passwords_up(inside: Connection, server: Server) -> None:
+async def test_only_the_pooler_looks_up_passwords(inside: Connection, server: Server) -> None:
     assert len(await settle(inside)) == 1
     (stored,) = await fetch(inside, "SELECT rolpassword FROM pg_authid WHERE rolname = 'owner'")
-    assert await look_up(server, WANTED.role, "front", "owner") == ("owner", stored[0])
-    assert await look_up(server, WANTED.role, "front", "nobody") == (None, None)
+    assert await look_up(server, DESIRED.role, "front", "owner") == ("owner", stored[0])
+    assert await look_up(server, DESIRED.role, "front", "nobody") == (None, None)
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         await look_up(server, "owner", "secret", "postgres")
 
@@ -74,18 +74,18 @@ async def test_only_the_pooler_looks_passwords_up(inside: Connection, server: Se
 async def test_expired_password_is_none(inside: Connection, server: Server) -> None:
     await settle(inside)
     await inside.execute("ALTER ROLE owner VALID UNTIL '2001-01-01'")
-    assert await look_up(server, WANTED.role, "front", "owner") == (None, None)
+    assert await look_up(server, DESIRED.role, "front", "owner") == (None, None)
     await inside.execute("ALTER ROLE owner VALID UNTIL '2999-01-01'")
-    assert (await look_up(server, WANTED.role, "front", "owner") or ())[0] == "owner"
+    assert (await look_up(server, DESIRED.role, "front", "owner") or ())[0] == "owner"
 
 
-async def test_nobody_can_make_the_function_call_his_own(inside: Connection, server: Server) -> None:
-    """The body runs as a superuser: objects of a caller must not stand in for those of the catalogue."""
+async def test_a_caller_cannot_make_the_function_run_their_own_code(inside: Connection, server: Server) -> None:
+    """The body runs as a superuser, so a caller's objects must not shadow those of the catalog."""
     await settle(inside)
     settings = {"host": server.host, "port": server.port, "dbname": DATABASE}
     async with await psycopg.AsyncConnection.connect(
         **settings,
-        user=WANTED.role,
+        user=DESIRED.role,
         password="front",
     ) as session:
         await session.execute("CREATE TEMP TABLE pg_shadow (usename name, passwd text, valuntil timestamptz)")
@@ -95,7 +95,7 @@ async def test_nobody_can_make_the_function_call_his_own(inside: Connection, ser
     assert row[0] != "mine"
 
 
-async def test_what_the_reference_installed_is_replaced_in_place(inside: Connection, server: Server) -> None:
+async def test_the_zalando_function_is_replaced_in_place(inside: Connection, server: Server) -> None:
     await inside.execute("CREATE SCHEMA pooler")
     await inside.execute(
         "CREATE FUNCTION pooler.user_lookup(in i_username text, out uname text, out phash text) RETURNS record AS $$ "
@@ -105,14 +105,14 @@ async def test_what_the_reference_installed_is_replaced_in_place(inside: Connect
     await inside.execute("CREATE VIEW public.uses_it AS SELECT * FROM pooler.user_lookup('x')")
     (step,) = await settle(inside)
     assert not step.drop_first
-    assert (await look_up(server, WANTED.role, "front", "owner") or ())[0] == "owner"
+    assert (await look_up(server, DESIRED.role, "front", "owner") or ())[0] == "owner"
 
 
-async def test_what_was_taken_away_comes_back(inside: Connection) -> None:
+async def test_removed_objects_are_restored(inside: Connection) -> None:
     await settle(inside)
     for harm in (
-        f'REVOKE EXECUTE ON FUNCTION pooler.user_lookup(text) FROM "{WANTED.role}"',
-        f'REVOKE USAGE ON SCHEMA pooler FROM "{WANTED.role}"',
+        f'REVOKE EXECUTE ON FUNCTION pooler.user_lookup(text) FROM "{DESIRED.role}"',
+        f'REVOKE USAGE ON SCHEMA pooler FROM "{DESIRED.role}"',
         "GRANT EXECUTE ON FUNCTION pooler.user_lookup(text) TO PUBLIC",
         "ALTER FUNCTION pooler.user_lookup(text) RESET search_path",
         "ALTER FUNCTION pooler.user_lookup(text) SECURITY INVOKER",
@@ -153,7 +153,7 @@ async def test_foreign_function_with_dependents_is_a_named_failure(inside: Conne
         "CREATE FUNCTION pooler.user_lookup(text) RETURNS text LANGUAGE sql AS 'SELECT ''mine''::text'"
     )
     await inside.execute("CREATE VIEW public.uses_it AS SELECT pooler.user_lookup('x')")
-    (step,) = [step for step in lookup_changes(WANTED, await seen(inside)) if isinstance(step, InstallLookup)]
+    (step,) = [step for step in lookup_changes(DESIRED, await seen(inside)) if isinstance(step, InstallLookup)]
     (failure,) = await run_sql_steps(inside, [step])
     assert isinstance(failure, Failure)
     assert isinstance(failure.error, DatabaseError)
@@ -173,11 +173,11 @@ async def test_databases_that_are_entered(conn: Connection, inside: Connection) 
             await conn.execute(sql.SQL("DROP DATABASE {}").format(sql.Identifier(name)))
 
 
-async def publish(conn: Connection, wanted: Mapping[str, DesiredPublications]) -> list[ContentStep]:
-    steps = [s for s in publication_changes(wanted, await seen(conn, None)) if isinstance(s, ContentStep)]
+async def publish(conn: Connection, desired: Mapping[str, DesiredPublications]) -> list[ContentStep]:
+    steps = [s for s in publication_changes(desired, await seen(conn, None)) if isinstance(s, ContentStep)]
     for _ in range(2):
         assert await run_sql_steps(conn, steps) == ()
-        assert list(publication_changes(wanted, await seen(conn, None))) == []
+        assert list(publication_changes(desired, await seen(conn, None))) == []
     return steps
 
 

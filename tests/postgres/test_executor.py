@@ -1,4 +1,4 @@
-"""Steps in several databases of one section: one that lets nobody in does not hold the others back."""
+"""Steps in several databases of one section: a database that refuses connections does not block the others."""
 
 from __future__ import annotations
 

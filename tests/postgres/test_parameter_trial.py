@@ -72,5 +72,5 @@ async def test_all_of_them_are_found_and_others_are_not(ask: Ask) -> None:
     sound = {name: value for name, value in SOUND.items() if name != "TimeZone"}
     assert set(await refused_parameters(ask, sound | wrong, frozenset(wrong))) == set(wrong)
     assert await refused_parameters(ask, SOUND, frozenset(SOUND)) == {}
-    # What the server has already is no fault of this change.
+    # Values that the server already has are not blamed on this change.
     assert await refused_parameters(ask, sound | wrong, frozenset({"max_connections"})) == {}

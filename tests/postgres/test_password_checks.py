@@ -1,4 +1,4 @@
-"""Passwords are checked beside the event loop, however many there are and whatever one costs."""
+"""Password checks run outside the event loop, regardless of their number and cost."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ LOGIN = frozenset({"LOGIN"})
 
 
 def verifier(password: str) -> Verifier:
-    """As the server stores it (RFC 5803); the server's own key is not looked at."""
+    """Return a verifier as the server stores it (RFC 5803). The server key is not checked."""
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", ITERATIONS)
     key = base64.b64encode(hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()).decode()
     return Verifier(f"SCRAM-SHA-256${ITERATIONS}:{base64.b64encode(b'salt').decode()}${key}:{key}")
@@ -47,29 +47,29 @@ async def longest_pause(work: asyncio.Task[Catalogs]) -> float:
     return longest
 
 
-async def test_the_loop_goes_on_while_200_passwords_are_checked() -> None:
-    wanted = cluster(**{f"role{number}": "right" if number % 2 else "wrong" for number in range(200)})
+async def test_the_loop_keeps_running_while_200_passwords_are_checked() -> None:
+    desired = cluster(**{f"role{number}": "right" if number % 2 else "wrong" for number in range(200)})
     stored = verifier("right")
-    catalogs = Catalogs(180000, roles={name: RoleFacts(name, LOGIN, stored) for name in wanted.roles})
+    catalogs = Catalogs(180000, roles={name: RoleFacts(name, LOGIN, stored) for name in desired.roles})
     checks = PasswordChecks()
     begin = time.monotonic()
-    work = asyncio.create_task(checks.checked(KEY, catalogs, wanted))
+    work = asyncio.create_task(checks.checked(KEY, catalogs, desired))
     pause = await longest_pause(work)
     taken = time.monotonic() - begin
     assert pause < taken / 4
     assert sum(role.password_fits for role in work.result().roles.values()) == 100
 
     begin = time.monotonic()
-    assert await checks.checked(KEY, catalogs, wanted) == work.result()
+    assert await checks.checked(KEY, catalogs, desired) == work.result()
     assert time.monotonic() - begin < taken / 4, "nothing changed, and all of it was computed again"
 
 
 async def test_a_changed_secret_or_role_is_checked_again() -> None:
     checks = PasswordChecks()
 
-    async def fits(stored: str, wanted: str) -> bool:
+    async def fits(stored: str, desired: str) -> bool:
         catalogs = Catalogs(180000, roles={"app": RoleFacts("app", LOGIN, verifier(stored))})
-        return (await checks.checked(KEY, catalogs, cluster(app=wanted))).roles["app"].password_fits
+        return (await checks.checked(KEY, catalogs, cluster(app=desired))).roles["app"].password_fits
 
     assert await fits("old", "old")
     assert not await fits("old", "new")

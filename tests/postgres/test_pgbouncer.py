@@ -53,7 +53,7 @@ def demo(spec: dict[str, Any]) -> Context:
 
 
 async def settle(server: Server, ctx: Context) -> None:
-    """What the operator does pass by pass: roles and databases, then what stands inside."""
+    """Run the operator's passes: roles and databases first, then their contents."""
     lookup = desired_lookup(ctx)
     assert isinstance(lookup, DesiredLookup)
     roles = desired_roles(ctx)
@@ -124,8 +124,8 @@ async def test_clients_get_in_with_their_own_passwords(encrypted: Server, method
         assert await login(place, "front", PASSWORD.reveal()) == ("front", "foo")
 
 
-async def test_expired_password_lets_nobody_in(encrypted: Server) -> None:
-    """Also while the pool holds a server connection of the role, which PostgreSQL asks for no password any more."""
+async def test_an_expired_password_is_refused(encrypted: Server) -> None:
+    """This also holds while the pool has an open server connection for the role, which needs no password."""
     ctx = demo({"connectionPooler": {"user": "front"}})
     async with pooled(encrypted, ctx) as place:
         assert await login(place, "app", PASSWORD.reveal()) == ("app", "foo")
@@ -141,7 +141,7 @@ async def test_expired_password_lets_nobody_in(encrypted: Server) -> None:
                 await conn.execute("ALTER ROLE app VALID UNTIL 'infinity'")
 
 
-async def test_without_the_function_nobody_but_the_pooler_gets_in(encrypted: Server) -> None:
+async def test_without_the_function_only_the_pooler_can_log_in(encrypted: Server) -> None:
     ctx = demo({"connectionPooler": {"user": "front", "schema": "elsewhere"}})
     async with pooled(encrypted, ctx) as place:
         async with connect(encrypted.address("foo"), writable=True) as conn:

@@ -1,4 +1,4 @@
-"""Prepared databases on real servers: who may do what, what is switched on later, and what is mended."""
+"""Prepared databases on real servers: privileges, options that are enabled later, and repairs."""
 
 from __future__ import annotations
 
@@ -51,8 +51,8 @@ async def clean(conn: Connection) -> AsyncIterator[Connection]:
         await conn.execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(name)))
 
 
-def wish(prepared: dict[str, Any], **spec: Any) -> Context:
-    """A manifest with these databases, whose Secrets exist."""
+def request(prepared: dict[str, Any], **spec: Any) -> Context:
+    """Return a manifest with these databases, whose Secrets exist."""
     bare = context({"users": {}, "databases": {}, "preparedDatabases": prepared, **spec})
     roles = ["standby", *(role for role, _ in default_users(bare))]
     logins = {role: Credential(username=role, password=PASSWORD) for role in roles}
@@ -60,7 +60,7 @@ def wish(prepared: dict[str, Any], **spec: Any) -> Context:
     return replace(bare, credentials=logins)
 
 
-async def look(server: Server, conn: Connection, ctx: Context) -> Catalogs:
+async def observe(server: Server, conn: Connection, ctx: Context) -> Catalogs:
     roles, schemas = desired_roles(ctx), desired_schemas(ctx)
     catalogs = await PasswordChecks().checked(Key("default", "a"), await read_catalogs(conn, roles.names), roles)
     contents = {}
@@ -89,11 +89,11 @@ async def run(server: Server, steps: list[SqlStep]) -> None:
 
 async def settle(server: Server, conn: Connection, ctx: Context) -> list[str]:
     """Plan and run; the second plan must be empty, and running the steps again changes nothing."""
-    steps = planned(ctx, await look(server, conn, ctx))
+    steps = planned(ctx, await observe(server, conn, ctx))
     await run(server, steps)
-    assert planned(ctx, await look(server, conn, ctx)) == []
+    assert planned(ctx, await observe(server, conn, ctx)) == []
     await run(server, steps)
-    assert planned(ctx, await look(server, conn, ctx)) == []
+    assert planned(ctx, await observe(server, conn, ctx)) == []
     return [step.describe() for step in steps]
 
 
@@ -110,7 +110,7 @@ async def as_role(server: Server, role: str, database: str = "bar") -> AsyncIter
 
 
 async def test_owner_writer_and_reader_can_do_what_their_names_say(server: Server, clean: Connection) -> None:
-    await settle(server, clean, wish(BOTH))
+    await settle(server, clean, request(BOTH))
     for owner in ("bar_owner_user", "bar_data_owner_user", "bar_owner", "bar_data_owner"):
         table = sql.Identifier("data", f"by_{owner}")
         async with as_role(server, owner) as session:
@@ -130,17 +130,19 @@ async def test_owner_writer_and_reader_can_do_what_their_names_say(server: Serve
 
 @pytest.mark.parametrize("server", [16], indirect=True, ids=["pg16"])
 async def test_a_crash_after_any_statement_leaves_the_others_to_do(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {"schemas": {"data": {}, "plain": {"defaultRoles": False}}, "extensions": {"hstore": "data"}}})
-    steps = planned(ctx, await look(server, clean, ctx))
+    ctx = request(
+        {"bar": {"schemas": {"data": {}, "plain": {"defaultRoles": False}}, "extensions": {"hstore": "data"}}}
+    )
+    steps = planned(ctx, await observe(server, clean, ctx))
     expected = [step.describe() for step in steps]
     for step in steps:
         await run(server, [step])
         expected.pop(0)
-        assert [left.describe() for left in planned(ctx, await look(server, clean, ctx))] == expected
+        assert [left.describe() for left in planned(ctx, await observe(server, clean, ctx))] == expected
 
 
 async def test_names_without_a_schema_are_found(server: Server, clean: Connection) -> None:
-    await settle(server, clean, wish(BOTH))
+    await settle(server, clean, request(BOTH))
     async with as_role(server, "bar_owner_user") as session:
         assert await (await session.execute("SHOW search_path")).fetchone() == ('"$user", data, plain',)
         await session.execute("CREATE TABLE first (id int)")
@@ -150,10 +152,10 @@ async def test_names_without_a_schema_are_found(server: Server, clean: Connectio
 
 
 async def test_a_new_schema_does_not_change_which_table_an_application_finds(server: Server, clean: Connection) -> None:
-    """``data`` was made by the reference, whose order is random; ``archive`` comes later and is before it by name."""
-    await settle(server, clean, wish({"bar": {"schemas": {"data": {}, "more": {}}}}))
+    """The Zalando operator created ``data``, in random order. ``archive`` is added later but sorts before it."""
+    await settle(server, clean, request({"bar": {"schemas": {"data": {}, "more": {}}}}))
     await clean.execute('ALTER ROLE bar_reader SET search_path = "$user", more, data')
-    await settle(server, clean, wish({"bar": {"schemas": {"archive": {}, "data": {}, "more": {}}}}))
+    await settle(server, clean, request({"bar": {"schemas": {"archive": {}, "data": {}, "more": {}}}}))
     paths = {name: role.settings["search_path"] for name, role in (await read_catalogs(clean, ROLES)).roles.items()}
     assert paths == {"bar_reader": '"$user", more, data, archive', "bar_writer": '"$user", data, more, archive'}
 
@@ -161,15 +163,17 @@ async def test_a_new_schema_does_not_change_which_table_an_application_finds(ser
 async def test_a_login_and_a_schema_of_later_have_the_rights_of_the_first_day(
     server: Server, clean: Connection
 ) -> None:
-    """The reference gives default privileges once, when it creates a database or a schema (spec lifecycle W-23)."""
-    await settle(server, clean, wish({"bar": {"schemas": {"data": {"defaultRoles": False}}}}))
+    """The Zalando operator sets default privileges only when it creates a database or a schema (spec lifecycle
+    W-23).
+    """
+    await settle(server, clean, request({"bar": {"schemas": {"data": {"defaultRoles": False}}}}))
     async with as_role(server, "bar_owner") as session:
         await session.execute("CREATE TABLE data.old (id int)")
         await session.execute("CREATE SEQUENCE data.numbers")
         await session.execute("CREATE FUNCTION data.one(text) RETURNS int LANGUAGE sql AS 'SELECT 1'")
         await session.execute("CREATE TYPE data.colour AS ENUM ('red')")
         await session.execute("REVOKE EXECUTE ON FUNCTION data.one FROM PUBLIC")
-    await settle(server, clean, wish({"bar": {"schemas": {"data": {"defaultUsers": True}, "more": {}}}}))
+    await settle(server, clean, request({"bar": {"schemas": {"data": {"defaultUsers": True}, "more": {}}}}))
     async with as_role(server, "bar_data_reader_user") as session:
         assert await (await session.execute("SELECT data.one('')")).fetchone() == (1,)
         assert await (await session.execute("SELECT * FROM data.old")).fetchall() == []
@@ -194,8 +198,8 @@ DRIFT = {
 }
 
 
-async def test_drift_is_mended(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {}})
+async def test_drift_is_repaired(server: Server, clean: Connection) -> None:
+    ctx = request({"bar": {}})
     await settle(server, clean, ctx)
     async with connect(server.address("bar"), writable=True) as inside:
         for harm in DRIFT:
@@ -203,8 +207,8 @@ async def test_drift_is_mended(server: Server, clean: Connection) -> None:
     assert sorted(await settle(server, clean, ctx)) == sorted(DRIFT.values())
 
 
-async def test_a_former_owner_goes_on_working(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {}})
+async def test_a_previous_owner_keeps_working(server: Server, clean: Connection) -> None:
+    ctx = request({"bar": {}})
     await settle(server, clean, ctx)
     await clean.execute("CREATE ROLE app")
     async with connect(server.address("bar"), writable=True) as inside:
@@ -215,7 +219,7 @@ async def test_a_former_owner_goes_on_working(server: Server, clean: Connection)
 
 
 async def test_a_table_that_a_person_hid_stays_hidden(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {"schemas": {"data": {}}}})
+    ctx = request({"bar": {"schemas": {"data": {}}}})
     await settle(server, clean, ctx)
     async with as_role(server, "bar_data_owner") as session:
         await session.execute("CREATE TABLE data.salaries (id int)")
@@ -227,7 +231,7 @@ async def test_a_table_that_a_person_hid_stays_hidden(server: Server, clean: Con
 
 
 async def test_the_schema_public_keeps_its_owner_and_can_be_used(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {"schemas": {"public": {}}}})
+    ctx = request({"bar": {"schemas": {"public": {}}}})
     await settle(server, clean, ctx)
     async with as_role(server, "bar_public_owner") as session:
         await session.execute("CREATE TABLE public.mine (id int)")
@@ -237,7 +241,7 @@ async def test_the_schema_public_keeps_its_owner_and_can_be_used(server: Server,
 
 async def test_extensions_come_move_and_are_updated(server: Server, clean: Connection) -> None:
     def with_extension(schema: str) -> Context:
-        return wish({"bar": {"extensions": {"hstore": schema}, "schemas": {"data": {}, "more": {}}}})
+        return request({"bar": {"extensions": {"hstore": schema}, "schemas": {"data": {}, "more": {}}}})
 
     assert "create extension hstore in schema data of database/bar" in await settle(
         server, clean, with_extension("data")
@@ -258,15 +262,15 @@ async def test_extensions_come_move_and_are_updated(server: Server, clean: Conne
 
 @pytest.mark.parametrize("server", [16], indirect=True, ids=["pg16"])
 async def test_an_extension_without_a_way_to_the_new_version_is_left_alone(server: Server, clean: Connection) -> None:
-    ctx = wish({"bar": {"extensions": {"hstore": "data"}}})
+    ctx = request({"bar": {"extensions": {"hstore": "data"}}})
     await settle(server, clean, ctx)
     async with connect(server.address("bar"), writable=True) as inside:
         await inside.execute("UPDATE pg_extension SET extversion = 'of my own' WHERE extname = 'hstore'")
-    assert planned(ctx, await look(server, clean, ctx)) == []
+    assert planned(ctx, await observe(server, clean, ctx)) == []
 
 
 async def test_odd_names_are_quoted(server: Server, clean: Connection) -> None:
-    ctx = wish({"Select": {"defaultUsers": True, "schemas": {"Order": {}, "table": {"defaultRoles": False}}}})
+    ctx = request({"Select": {"defaultUsers": True, "schemas": {"Order": {}, "table": {"defaultRoles": False}}}})
     await settle(server, clean, ctx)
     async with as_role(server, "Select_owner_user", "Select") as session:
         await session.execute('CREATE TABLE "Order"."it\'s "" odd" (id int)')

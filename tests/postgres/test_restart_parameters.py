@@ -22,5 +22,5 @@ def parameters(major: int, context: str) -> set[str]:
 @pytest.mark.parametrize("major", [14, 18])
 def test_every_parameter_that_needs_a_restart_is_known(major: int) -> None:
     assert parameters(major, "postmaster") <= RESTART_PARAMETERS
-    # In version 18 one of them is reloaded; saying a restart where older servers need one is the safe side.
+    # Version 18 reloads one of them. Predicting a restart is safe, because older servers need one.
     assert parameters(major, "sighup") & RESTART_PARAMETERS <= {"autovacuum_max_workers"}

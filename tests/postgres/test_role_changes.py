@@ -53,7 +53,7 @@ HOSTILE = [
 
 @pytest.fixture
 async def clean(conn: Connection) -> AsyncIterator[Connection]:
-    """The server without what earlier tests made."""
+    """The server, without the objects of earlier tests."""
     yield conn
     made = await fetch(conn, "SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
     for (name,) in made:
@@ -65,25 +65,25 @@ async def clean(conn: Connection) -> AsyncIterator[Connection]:
 
 def role(name: str, *flags: str, **more: object) -> DesiredRole:
     password = draw_password() if "LOGIN" in flags else None
-    wanted = DesiredRole(name=name, origin=RoleOrigin.MANIFEST, flags=frozenset(flags), password=password)
-    return replace(wanted, **more)  # type: ignore[arg-type]
+    desired = DesiredRole(name=name, origin=RoleOrigin.MANIFEST, flags=frozenset(flags), password=password)
+    return replace(desired, **more)  # type: ignore[arg-type]
 
 
 async def settle(
     conn: Connection, roles: Iterable[DesiredRole], databases: Iterable[DesiredDatabase] = (), method: str = SCRAM
 ) -> tuple[list[SqlStep], Catalogs]:
     """Plan and run; the second plan must be empty. Returns the steps and the catalogues after them."""
-    wanted = DesiredRoles(roles={role.name: role for role in roles}, method=method)
+    desired = DesiredRoles(roles={role.name: role for role in roles}, method=method)
     desired_databases = DesiredDatabases(tuple(databases))
 
     def planned(seen: Catalogs) -> list[SqlStep]:
-        items = [*role_changes(wanted, seen), *database_changes(desired_databases, wanted, seen)]
+        items = [*role_changes(desired, seen), *database_changes(desired_databases, desired, seen)]
         assert not [item for item in items if isinstance(item, Blocked)]
         return [item for item in items if isinstance(item, SqlStep)]
 
     async def read() -> Catalogs:
         return await PasswordChecks().checked(
-            Key("default", "acid-demo"), await read_catalogs(conn, wanted.names), wanted
+            Key("default", "acid-demo"), await read_catalogs(conn, desired.names), desired
         )
 
     steps = planned(await read())
@@ -103,18 +103,18 @@ async def login(server: Server, name: str, password: Secret) -> psycopg.AsyncCon
 
 
 async def test_hostile_names(clean: Connection, server: Server) -> None:
-    wanted = [
+    desired = [
         role(name, "LOGIN", settings={"search_path": f'"$user", "{name.replace(chr(34), chr(34) * 2)}"'})
         for name in HOSTILE
     ]
     databases = [DesiredDatabase(name, name, "test") for name in HOSTILE]
-    steps, after = await settle(clean, wanted, databases)
+    steps, after = await settle(clean, desired, databases)
     assert len(steps) == 3 * len(HOSTILE)
     assert set(after.roles) == set(HOSTILE)
     assert {database.name: database.owner for database in after.databases.values() if database.owner != "postgres"} == {
         name: name for name in HOSTILE
     }
-    for one in wanted:
+    for one in desired:
         assert one.password is not None
         async with await login(server, one.name, one.password) as session:
             assert await (await session.execute("SELECT current_user")).fetchone() == (one.name,)
@@ -137,13 +137,13 @@ async def test_each_flag_and_its_opposite(clean: Connection, flag: str) -> None:
     assert flag in after.roles["flagged"].flags
 
 
-async def test_what_somebody_gave_stays(clean: Connection) -> None:
+async def test_manual_grants_stay(clean: Connection) -> None:
     await clean.execute("CREATE ROLE boss")
     await clean.execute("CREATE ROLE foo CREATEDB LOGIN CONNECTION LIMIT 7 VALID UNTIL '2099-01-01' IN ROLE boss")
     await clean.execute("ALTER ROLE foo SET work_mem = '1GB'")
     await clean.execute("ALTER ROLE foo SET custom.text = 'a=b, ''c'''")
-    wanted = role("foo", "LOGIN", "INHERIT", settings={"log_statement": "all"})
-    steps, after = await settle(clean, [wanted])
+    desired = role("foo", "LOGIN", "INHERIT", settings={"log_statement": "all"})
+    steps, after = await settle(clean, [desired])
     assert [type(step) for step in steps] == [AlterRole, SetRoleSetting]
     foo = after.roles["foo"]
     assert foo.flags == {"CREATEDB", "LOGIN", "INHERIT"}
@@ -154,20 +154,20 @@ async def test_what_somebody_gave_stays(clean: Connection) -> None:
 
 
 async def test_password_of_another_value_is_put_back(clean: Connection, server: Server) -> None:
-    wanted = role("foo", "LOGIN")
-    await settle(clean, [wanted])
+    desired = role("foo", "LOGIN")
+    await settle(clean, [desired])
     await clean.execute("ALTER ROLE foo PASSWORD 'forgotten'")
-    steps, _ = await settle(clean, [wanted])
+    steps, _ = await settle(clean, [desired])
     assert [step.describe() for step in steps] == ["alter role/foo: password"]
-    assert wanted.password is not None
-    async with await login(server, "foo", wanted.password):
+    assert desired.password is not None
+    async with await login(server, "foo", desired.password):
         pass
 
 
 async def test_method_changes_both_ways(clean: Connection) -> None:
-    wanted = role("foo", "LOGIN")
+    desired = role("foo", "LOGIN")
     for method in (SCRAM, MD5, SCRAM):
-        steps, after = await settle(clean, [wanted], method=method)
+        steps, after = await settle(clean, [desired], method=method)
         assert len(steps) == 1
         verifier = after.roles["foo"].verifier
         assert verifier is not None
@@ -175,15 +175,15 @@ async def test_method_changes_both_ways(clean: Connection) -> None:
 
 
 async def test_memberships_and_administrators(clean: Connection) -> None:
-    """The group stands after its member; the administrator is a plain member at first."""
+    """The group is listed after its member, and the administrator starts as a plain member."""
     await clean.execute("CREATE ROLE admin")
-    wanted = [role("a_member", "LOGIN", member_of=("z_group",), admin="admin"), role("z_group", admin="admin")]
-    steps, after = await settle(clean, wanted)
+    desired = [role("a_member", "LOGIN", member_of=("z_group",), admin="admin"), role("z_group", admin="admin")]
+    steps, after = await settle(clean, desired)
     assert [type(step) for step in steps] == [CreateRole, CreateRole, *[GrantMembership] * 3]
     assert after.roles["a_member"].member_of == (Membership("z_group"),)
     assert after.roles["admin"].member_of == (Membership("a_member", admin=True), Membership("z_group", admin=True))
     await clean.execute("REVOKE ADMIN OPTION FOR z_group FROM admin")
-    steps, _ = await settle(clean, wanted)
+    steps, _ = await settle(clean, desired)
     assert [step.describe() for step in steps] == ["make role/admin administrator of role/z_group"]
 
 
@@ -196,7 +196,7 @@ async def test_circle_is_untied(clean: Connection) -> None:
 
 
 async def test_membership_through_other_roles_is_seen(clean: Connection) -> None:
-    """What would be a circle for PostgreSQL is not tried (``settle`` wants every step to succeed)."""
+    """A circular membership is not attempted. ``settle`` requires every step to succeed."""
     await clean.execute("CREATE ROLE admin")
     await clean.execute("CREATE ROLE team IN ROLE admin")
     await clean.execute("CREATE ROLE foo LOGIN IN ROLE team")
@@ -233,7 +233,7 @@ async def test_owner_of_a_database_changes(clean: Connection) -> None:
 
 
 async def test_created_meanwhile_is_altered(clean: Connection, server: Server) -> None:
-    """A plan made before somebody else created the same things."""
+    """The plan was made before another session created the same objects."""
     password = draw_password()
     steps = [
         CreateRole(reason="", role="foo", flags=("CREATEDB", "LOGIN"), password=password, method=SCRAM),
@@ -251,14 +251,14 @@ async def test_created_meanwhile_is_altered(clean: Connection, server: Server) -
 
 async def test_one_refused_step_does_not_hold_back_the_others(clean: Connection) -> None:
     steps = [
-        GrantMembership(reason="", role="nobody", group="nothing"),
+        GrantMembership(reason="", role="missing", group="nothing"),
         SetRoleSetting(reason="", role="postgres", setting="no_such_setting", value="1"),
         CreateRole(reason="", role="foo", method=SCRAM),
     ]
     failures = [item for item in await run_sql_steps(clean, steps) if isinstance(item, Failure)]
     assert [failure.step for failure in failures] == steps[:2]
     assert [getattr(failure.error, "sqlstate", "") for failure in failures] == ["42704", "42704"]
-    assert str(failures[0].error) == 'make role/nobody member of role/nothing: role "nobody" does not exist'
+    assert str(failures[0].error) == 'make role/missing member of role/nothing: role "missing" does not exist'
     assert "foo" in (await read_catalogs(clean, ["foo"])).roles
 
 

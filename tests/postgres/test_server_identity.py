@@ -1,4 +1,4 @@
-"""By what the operator recognises a database whose certificate a manifest gives."""
+"""How the operator verifies a database whose certificate comes from the manifest."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def test_the_name_comes_from_the_certificate() -> None:
 
 
 @pytest.mark.parametrize("own", [True, False])
-async def test_an_authority_that_does_not_verify_it_is_said_and_locks_nobody_out(own: bool) -> None:
+async def test_an_authority_that_does_not_verify_it_is_reported_and_not_enforced(own: bool) -> None:
     authority = await make_pair("authority", AUTHORITY, DAY)
     other = authority if own else await make_pair("authority", AUTHORITY, DAY)
     usage = {"extendedKeyUsage": "clientAuth" if own else "serverAuth"}
@@ -49,7 +49,7 @@ async def test_an_authority_that_does_not_verify_it_is_said_and_locks_nobody_out
     assert "PRIVATE" not in str(fault)
 
 
-async def test_the_end_of_a_certificate_is_known_whoever_has_signed_it_and_when_it_is_over(tmp_path: Path) -> None:
+async def test_the_expiry_of_a_certificate_is_known_for_any_signer_and_after_it_passed(tmp_path: Path) -> None:
     authority = await make_pair("authority", AUTHORITY, DAY)
     signed = await make_pair("db", server_extensions(["db"]), 7 * DAY, authority)
     for pair in (signed, await make_pair("db", server_extensions(["db"]), 7 * DAY)):

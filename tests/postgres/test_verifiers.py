@@ -1,4 +1,4 @@
-"""What the server stores is recognised here, whoever made it."""
+"""Verifiers that the server stores are recognized, regardless of who created them."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def test_verifier_made_here(conn: Connection, server: Server, method: str)
     await conn.execute(sql.SQL("CREATE ROLE guest LOGIN PASSWORD {}").format(sql.Literal(made.reveal())))
     stored = (await read_catalogs(conn, ["guest"])).roles["guest"].verifier
     assert stored == Verifier(made.reveal())
-    if method == SCRAM:  # the servers of these tests let nobody in by md5
+    if method == SCRAM:  # the servers of these tests do not accept md5
         async with await psycopg.AsyncConnection.connect(
             host=server.host, port=server.port, user="guest", dbname="postgres", password=password.reveal()
         ) as login:
@@ -95,7 +95,7 @@ def test_a_password_that_is_a_verifier_must_be_equal() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "SCRAM-SHA-256$", "SCRAM-SHA-256$0:AAAA$" + "A" * 44 + ":" + "A" * 44, "garbage"])
-def test_what_is_no_verifier_matches_nothing(text: str) -> None:
+def test_an_invalid_verifier_matches_nothing(text: str) -> None:
     assert not Verifier(text).matches("anyone", Secret("garbage!"))
 
 

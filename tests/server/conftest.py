@@ -1,4 +1,4 @@
-"""An API server, operators as processes of their own, and a scraper that reads what they serve."""
+"""An API server, operators as separate processes, and a scraper for their metrics."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def until(check: Callable[[], Any], what: str) -> None:
 
 @dataclass(frozen=True)
 class Scrape:
-    """What one answer said: ``types`` and ``help`` by family, ``values`` by name and labels of the series."""
+    """One scrape: ``types`` and ``help`` by family, and ``values`` by series name and labels."""
 
     text: str
     types: Mapping[str, str]
@@ -67,13 +67,13 @@ class Scrape:
         return cls(text, types, {family.name: family.documentation for family in families}, values)
 
     def get(self, name: str, **labels: str) -> float | None:
-        """One series."""
+        """Return the value of one series."""
         return self.values.get((name, frozenset(labels.items())))
 
     def all(self, name: str, **labels: str) -> list[dict[str, str]]:
         """Labels of all series of that name which have these."""
-        wanted = frozenset(labels.items())
-        return [dict(found) for (known, found) in self.values if known == name and wanted <= found]
+        desired = frozenset(labels.items())
+        return [dict(found) for (known, found) in self.values if known == name and desired <= found]
 
 
 @dataclass
@@ -90,7 +90,7 @@ class Operator:
 
     @property
     def url(self) -> str:
-        """Where it listens; empty before it does."""
+        """Return the operator's URL, or "" before it listens."""
         found = _PLACE.search(self.said)
         return found[1] if found else ""
 
@@ -114,7 +114,7 @@ class Operator:
         return (await self.scrape()).get(name, **labels) == value
 
     async def end(self, number: signal.Signals = signal.SIGTERM) -> int:
-        """Its exit code."""
+        """Stop the operator and return its exit code."""
         if self.process.returncode is None:
             self.process.send_signal(number)
         async with asyncio.timeout(DEADLINE):
@@ -123,7 +123,7 @@ class Operator:
 
 @dataclass
 class World:
-    """One API server with nothing but its API, and an OperatorConfiguration."""
+    """An API server without a node, and an OperatorConfiguration."""
 
     cluster: Cluster
     home: Path
@@ -183,7 +183,7 @@ class World:
 
     @asynccontextmanager
     async def serving(self, *words: str, **environment: str) -> AsyncIterator[Operator]:
-        """One that listens."""
+        """Start an operator and wait until it listens."""
         async with self.operator(*words, **environment) as operator:
             await until(lambda: operator.url or operator.process.returncode is not None, "it listens")
             assert operator.url, operator.said

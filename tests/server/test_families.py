@@ -1,4 +1,4 @@
-"""What no running operator shows at will: queues that are full, members in every role, every length of a pass."""
+"""States that are hard to produce in a running operator: full queues, every member role and every pass duration."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def member(name: str, status: str) -> Pod:
     ],
     ids=["behind", "level", "ahead", "no leader", "two leaders", "no position", "unreadable"],
 )
-def test_lag_is_told_only_when_it_is_known(members: dict[str, str], expected: dict[str, int]) -> None:
+def test_lag_is_exported_only_when_it_is_known(members: dict[str, str], expected: dict[str, int]) -> None:
     patroni = by_their_pods(member(name, status) for name, status in members.items())
     assert reading(patroni=patroni).lags == expected
 
@@ -92,7 +92,7 @@ def families(**fields: Any) -> dict[str, dict[tuple[str, ...], float]]:
     return {family.name: series(family) for family in cluster_families([reading(**fields)])}
 
 
-def test_what_is_not_known_has_no_series() -> None:
+def test_unknown_values_have_no_series() -> None:
     found = families()
     assert found["pgherd_cluster_status"] == {("herd", "acid-a", "Unknown"): 1}
     known = {
@@ -128,12 +128,12 @@ def test_until_when_a_cluster_can_be_recovered(archive: Any, expected: float | s
     until = found["pgherd_cluster_recoverable_until_timestamp_seconds"].get(KEY)
     assert until == (pytest.approx(time.time(), abs=60) if expected == "now" else expected)
     assert found["pgherd_cluster_timeline"] == {KEY: 7}
-    # Nobody speaks for the WAL of a cluster without a leader.
+    # A cluster without a leader has no WAL metrics.
     replicas = by_their_pods([member("a-0", status.replace("primary", "replica"))])
     assert families(patroni=replicas)["pgherd_cluster_recoverable_until_timestamp_seconds"] == {}
 
 
-def test_what_the_catalogues_said_counts_until_they_are_read_again() -> None:
+def test_catalog_values_are_kept_until_they_are_read_again() -> None:
     counters, seen = PassCounters(), make_cluster([LEADER]).observed
     ends = replace(seen.named, certificate_ends=5.0)
     counters.observe(replace(seen, catalogs=Catalogs(180000, transaction_id_age=1000), named=ends))

@@ -72,7 +72,7 @@ async def test_a_port_that_is_taken_is_waited_for(caplog: pytest.LogCaptureFixtu
         serving.cancel()
         await asyncio.wait((serving,))
     assert serving.cancelled()
-    socket.create_server((place.address, place.port)).close()  # nothing listens any more
+    socket.create_server((place.address, place.port)).close()  # the port is free again
 
 
 async def test_a_connection_that_asks_nothing_does_not_keep_it_from_ending() -> None:

@@ -38,7 +38,7 @@ async def ready(operator: Operator) -> Scrape:
     return await operator.scrape()
 
 
-async def test_every_family_keeps_the_conventions_and_no_secret_is_told(world: World) -> None:
+async def test_every_family_follows_the_conventions_and_exposes_no_secret(world: World) -> None:
     world.create_cluster("acid-a")
     async with world.serving() as operator:
         await until(lambda: world.cluster.api.list("statefulsets.apps", NAMESPACE), "the children are made")
@@ -124,14 +124,14 @@ async def test_failures_are_counted_and_what_waits_is_shown(world: World) -> Non
         assert seen.get("pgherd_cluster_last_success_timestamp_seconds", **A) is None
         assert seen.get("pgherd_passes_total", outcome="unexpected") == 0
         world.cluster.faults.clear()
-        await until(lambda: operator.shows("pgherd_cluster_condition", 0, condition="Degraded", **A), "it is mended")
+        await until(lambda: operator.shows("pgherd_cluster_condition", 0, condition="Degraded", **A), "it is fixed")
         await until(lambda: operator.shows("pgherd_cluster_steps_pending", 0, **A), "nothing is left to do")
         success = (await operator.scrape()).get("pgherd_cluster_last_success_timestamp_seconds", **A)
         assert success is not None
         assert 0 <= time.time() - success < 3600
 
 
-async def test_a_refused_configuration_shows_until_it_is_mended(world: World) -> None:
+async def test_a_refused_configuration_shows_until_it_is_fixed(world: World) -> None:
     async with world.serving() as operator:
         first = await ready(operator)
         assert first.get("pgherd_configuration_refused") == 0

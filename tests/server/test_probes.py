@@ -1,4 +1,4 @@
-"""Probes of running operators: what a kubelet would see."""
+"""The probes of running operators, as a kubelet sees them."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ async def test_it_lives_before_it_is_ready_and_is_ready_when_all_is_listed(world
     # Refused, not hanging: the operator asks again after a second or so, when the rule is gone.
     world.cluster.faults.add("status", verb="list", resource="pods", code=503, times=0)
     async with world.serving() as operator:
-        wanted = (503, {"error": "not listed yet: Pod"})
+        desired = (503, {"error": "not listed yet: Pod"})
 
         async def only_pods_are_missing() -> bool:
-            return await operator.ask("/readyz") == wanted
+            return await operator.ask("/readyz") == desired
 
         await until(only_pods_are_missing, "all but the pods are listed")
         assert await operator.ask("/healthz") == (200, "OK")
@@ -47,7 +47,7 @@ async def test_it_is_dead_while_the_api_server_is_silent(world: World, monkeypat
         await until(lambda: operator.says("/healthz", 200), "it lives again")
 
 
-async def test_a_standby_is_ready_and_leads_as_soon_as_the_leader_is_told_to_end(world: World) -> None:
+async def test_a_standby_is_ready_and_leads_as_soon_as_the_leader_is_stopped(world: World) -> None:
     async with world.serving() as leader:
         await until(lambda: leader.shows("pgherd_leader", 1), "it leads")
         async with world.serving() as standby:
@@ -59,7 +59,7 @@ async def test_a_standby_is_ready_and_leads_as_soon_as_the_leader_is_told_to_end
             held = world.holder()
             assert f"_{leader.process.pid}_" in held
             assert await leader.end() == 0
-            # Given back, not waited out: nobody holds it, or the standby was quick.
+            # The Lease was released instead of expiring: it is free, or the standby already has it.
             assert world.holder() == "" or f"_{standby.process.pid}_" in world.holder()
             with pytest.raises(OSError):
                 await leader.ask("/healthz")
@@ -83,7 +83,7 @@ async def test_pages_answer_as_the_reference_does_and_change_nothing(world: Worl
 
 
 async def test_a_kind_that_may_not_be_listed_is_no_obstacle(world: World) -> None:
-    """As with the chart's rights, once somebody has installed event streams: clusters are looked at all the same."""
+    """With the chart's permissions, this happens once event streams are installed. Clusters are still reconciled."""
     world.cluster.api.create("customresourcedefinitions.apiextensions.k8s.io", deepcopy(EVENT_STREAMS))
     world.cluster.faults.add("status", resource="fabriceventstreams.zalando.org", code=403, times=0)
     world.create_cluster("acid-a", numberOfInstances=0)

@@ -1,4 +1,4 @@
-"""The reference's HTTP API on running operators: shapes, secrets, and which of two operators answers."""
+"""The Zalando HTTP API on running operators: response shapes, secrets, and which of two operators answers."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from pgherd.zalando.http_api.log_lines import KEPT, LogLines
 from pgherd.zalando.http_api.times import go_duration
 from server.conftest import NAMESPACE, RESOURCES, Operator, World, until
 
-CONFIDENTIAL = "pAssw0rd-of-nobody"
-"""Stands in the manifest and in the configuration wherever a secret may stand."""
+CONFIDENTIAL = "pAssw0rd-to-hide"
+"""Appears in every field of the manifest and the configuration that may hold a secret."""
 PAGE = f"/clusters/{NAMESPACE}/acid-a"
 
 
 async def answer(operator: Operator, path: str) -> Any:
-    """What it says; it must be no error."""
+    """Return the response, which must not be an error."""
     status, content = await operator.ask(path)
     assert status == 200, content
     return content
@@ -73,7 +73,7 @@ async def test_every_page_has_its_shape_and_shows_no_secret_whichever_operator_i
             await check_workers(operator)
             await check_configuration(operator)
             for path in (
-                "/clusters/nobody",
+                "/clusters/unknown",
                 "/clusters/x/y",
                 "/clusters/x/y/z",
                 "/workers/2/logs",
@@ -86,7 +86,7 @@ async def test_every_page_has_its_shape_and_shows_no_secret_whichever_operator_i
 
 
 async def check_late_news(world: World, operator: Operator) -> None:
-    """A change that the operator hears of only after it was asked."""
+    """Check a change that the operator sees only after the request."""
     world.cluster.faults.add("delay-events", resource="postgresqls.acid.zalan.do", seconds=2, times=0)
     world.cluster.api.patch(RESOURCES, NAMESPACE, "acid-a", {"spec": {"users": {"another": []}}})
     await until(lambda: idle(operator), "the change is done")
@@ -165,7 +165,7 @@ def test_the_token_opens_the_configuration_and_an_absent_one_opens_nothing() -> 
     assert not may_read_all(request("10.0.0.7", " "), Secret(""))
 
 
-def test_what_the_web_interface_reads_is_open_and_nothing_else() -> None:
+def test_only_what_the_web_interface_reads_is_open() -> None:
     assert open_part(default_configuration()) == {"controller": {}, "operator": {"WatchedNamespace": ""}}
 
 

@@ -1,4 +1,4 @@
-"""Getting into somebody's console from a page that is open in the same browser."""
+"""Attempts to enter a user's console from another page in the same browser."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_a_strangers_name_for_this_machine_is_refused(browser: TestClient, links
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1:8081/static/x?", "evil.example/health?", "127.0.0.1:8081/enter?key="])
-def test_a_host_that_looks_like_an_open_path_opens_nothing(browser: TestClient, host: str) -> None:
+def test_a_host_that_resembles_an_open_path_opens_nothing(browser: TestClient, host: str) -> None:
     assert browser.get("/", headers={"host": host}).status_code in (400, 421)
 
 

@@ -1,4 +1,4 @@
-"""What a browser loads: the files of others are as published, and all of it stays small."""
+"""The browser's assets: third-party files are unchanged, and the total stays small."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ def test_a_person_edits_what_people_write() -> None:
     }
 
 
-def test_faults_stand_at_their_lines() -> None:
+def test_faults_are_shown_at_their_lines() -> None:
     text = editable(RESOURCE)
     typo = read(text.replace("numberOfInstances", "numberOfInstance"), "default", "acid-demo")
     assert not typo.usable

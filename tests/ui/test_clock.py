@@ -1,4 +1,4 @@
-"""Times as somebody's own clock shows them, also in the hour that comes twice and in the one that is left out."""
+"""Times in the user's time zone, including the repeated and the skipped hour of daylight saving."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ BACK = datetime(2026, 10, 25, 1, tzinfo=UTC)
 """Clocks in Berlin go from three to two."""
 
 
-def test_what_is_written_can_be_typed_again() -> None:
+def test_a_displayed_time_can_be_typed_again() -> None:
     for minutes in range(-120, 121, 20):
-        moment = BACK + timedelta(minutes=minutes)
-        assert BERLIN.read(BERLIN.written(moment)) == moment, moment
+        timestamp = BACK + timedelta(minutes=minutes)
+        assert BERLIN.read(BERLIN.written(timestamp)) == timestamp, timestamp
 
 
-def test_the_hour_that_comes_twice_is_told_apart() -> None:
+def test_the_repeated_hour_is_unambiguous() -> None:
     first, second = BACK - timedelta(minutes=30), BACK + timedelta(minutes=30)
     assert BERLIN.written(first)[:19] == BERLIN.written(second)[:19] == "2026-10-25 02:30:00"
     assert BERLIN.is_ambiguous(first)

@@ -1,4 +1,4 @@
-"""The list of an open page: what was there stays in its place, what is new comes after it."""
+"""The list on an open page: existing rows keep their place, and new ones follow."""
 
 from __future__ import annotations
 

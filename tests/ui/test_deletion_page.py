@@ -13,7 +13,7 @@ from pgherd.ui.rendering import TEMPLATES, breakable
 
 
 @pytest.mark.parametrize("archived", [True, False])
-def test_the_archive_is_listed_or_said_to_be_missing(archived: bool) -> None:
+def test_the_archive_is_listed_or_reported_as_missing(archived: bool) -> None:
     stays = {"archive": "any point in time since 2026-03-01T10:00:00Z can be restored"} if archived else {}
     outlook = DeletionPreview(("PersistentVolumeClaim/pgdata-acid-shop-0",), stays, restorable=archived)
     shown = TEMPLATES.get_template("deletion.html").render(

@@ -26,7 +26,7 @@ def test_every_link_leads_to_a_page_and_a_heading() -> None:
         assert not re.search(r'href="(?!https?:|/docs/|/static/docs/|#|mailto:)', body), path
 
 
-def test_every_page_of_the_navigation_is_there() -> None:
+def test_every_page_of_the_navigation_exists() -> None:
     for group in BOOK.groups:
         for _, path in group.pages:
             assert BOOK.page(path).title
@@ -47,7 +47,7 @@ def test_other_pages_do_not_redirect(path: str) -> None:
 
 def test_pages_are_found_by_their_words() -> None:
     assert BOOK.search("forecast")[0].path == "changes"
-    assert BOOK.search("nobody-wrote-this") == BOOK.search(" ") == []
+    assert BOOK.search("xyzzy-plugh") == BOOK.search(" ") == []
     with pytest.raises(NotFound):
         BOOK.page("../pyproject.toml")
 
@@ -74,7 +74,7 @@ def test_guides_come_before_lists_of_all_options() -> None:
 
 
 def test_results_are_plain_text() -> None:
-    """Without the marks of links, code, tables and headings."""
+    """The text has no markup for links, code, tables or headings."""
     for words in ("password", "console", "backup", "upgrade"):
         for hit in BOOK.search(words):
             assert not re.search(r"\]\(\w|`\w|\| ?-{3}|\*\*\w", hit.around), (hit.path, hit.around)

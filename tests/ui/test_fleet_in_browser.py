@@ -1,4 +1,4 @@
-"""1,000 clusters in a real browser. They are objects without pods, so what they say of themselves is written here."""
+"""1,000 clusters in a real browser. They have no pods, so the tests write their status."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ CLUSTERS, NAMESPACES, PER_PAGE = 1000, 40, 50
 ENOUGH = 0.3
 """Seconds of the server's processor for a page."""
 SOON = 1.5
-"""Seconds until somebody far away sees something of it."""
+"""Seconds until a remote user sees the first content."""
 TELLING = [
     ("Ready", "PrimaryUp"),
     ("Progressing", "AsWanted"),
@@ -43,7 +43,7 @@ EXPIRED = "the credentials in Secret store/archive have expired"
 
 @dataclass(frozen=True)
 class Fleet:
-    """What stands in an API server that no operator looks at."""
+    """Clusters in an API server without an operator."""
 
     api: Api
 
@@ -63,7 +63,7 @@ class Fleet:
         self.say(number)
 
     def say(self, number: int, failure: str = "", annotation: str = "") -> None:
-        """What its operator would say of it: all is well, or what failed for good."""
+        """Write the status that an operator would: healthy, or a permanent failure."""
         wrong = {"Degraded": ("True", "StepFailed", failure)} if failure else {}
         conditions = [
             dict(
@@ -138,7 +138,7 @@ def test_a_thousand_clusters_are_found_at_once(visitor: Visitor) -> None:
 
 
 def test_the_first_cluster_is_seen_soon(visitor: Visitor) -> None:
-    """And what all pages share is loaded once."""
+    """Assets that all pages share are loaded only once."""
     page = visitor.window()
     first = first_paint(page, f"{visitor.origin}/")
     assert first.seconds < SOON, first
@@ -160,8 +160,8 @@ def test_one_cause_is_one_line(visitor: Visitor, clusters: Fleet) -> None:
     expect(page.get_by_text("Nothing needs attention.")).to_be_visible()  # without a reload
 
 
-def test_a_hundred_changes_a_second_disturb_nobody(visitor: Visitor, clusters: Fleet) -> None:
-    """Rows stay where they are, and so do the focus, what is typed, and what is marked with the mouse."""
+def test_a_hundred_changes_a_second_do_not_disturb_the_user(visitor: Visitor, clusters: Fleet) -> None:
+    """Rows keep their place. The focus, typed text and selection are also kept."""
     page = visitor.open("/?q=team-1")
     expect(page.locator("#live")).to_have_text("live")
     field = page.get_by_label("Filter")
@@ -202,7 +202,7 @@ def test_a_hundred_changes_a_second_disturb_nobody(visitor: Visitor, clusters: F
 
 
 def test_no_row_moves_under_the_pointer(visitor: Visitor, clusters: Fleet) -> None:
-    """Not even when the last one of the list fails, which would stand first now, with a panel of its own above it."""
+    """This holds even if the last cluster fails, which would now sort first and get its own panel."""
     page = visitor.open("/?q=team-2")
     expect(page.locator("#live")).to_have_text("live")
     page.evaluate("document.fonts.ready")
@@ -224,7 +224,7 @@ def test_no_row_moves_under_the_pointer(visitor: Visitor, clusters: Fleet) -> No
 
 
 def test_a_dozen_pages_are_open(visitor: Visitor) -> None:
-    """A browser has six connections for a host, and a page holds one for as long as somebody looks at it."""
+    """A browser has six connections per host, and each visible page holds one."""
     first = visitor.open("/")
     pages = [first, *(first.context.new_page() for _ in range(11))]
     for page in pages:
@@ -236,7 +236,7 @@ def test_a_dozen_pages_are_open(visitor: Visitor) -> None:
     expect(first.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
 
 
-def test_pages_say_since_when_nobody_answers_and_recover(
+def test_pages_show_since_when_the_server_is_unreachable_and_recover(
     fleet: tuple[Fleet, Any], browser: Browser, tmp_path: Path
 ) -> None:
     with visiting(browser, fleet[1], tmp_path) as visitor:
@@ -246,7 +246,7 @@ def test_pages_say_since_when_nobody_answers_and_recover(
         visitor.console.kill()
         visitor.console.wait()
         expect(live).to_contain_text("not live since", timeout=MILLISECONDS)
-        expect(page.locator("tbody tr")).to_have_count(PER_PAGE)  # what was seen last stays
+        expect(page.locator("tbody tr")).to_have_count(PER_PAGE)  # the last content stays
         with subprocess.Popen(visitor.command) as again:
             try:
                 expect(live).to_have_text("live", timeout=MILLISECONDS)
@@ -255,7 +255,7 @@ def test_pages_say_since_when_nobody_answers_and_recover(
         visitor.leave()
 
 
-def test_a_read_only_console_says_so_and_changes_nothing(
+def test_a_read_only_console_is_labeled_and_changes_nothing(
     fleet: tuple[Fleet, Any], browser: Browser, tmp_path: Path
 ) -> None:
     clusters, kubeconfig = fleet
@@ -282,7 +282,7 @@ def test_a_read_only_console_says_so_and_changes_nothing(
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_nobody_is_shut_out_of_lists(visitor: Visitor, axe: str, scheme: str) -> None:
+def test_lists_are_accessible(visitor: Visitor, axe: str, scheme: str) -> None:
     page = visitor.window(color_scheme=scheme)
     heard = complaints(page)
     for path in ("/", "/recovery", "/?q=nowhere", "/new"):

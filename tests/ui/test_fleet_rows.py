@@ -1,4 +1,4 @@
-"""What stands on the first page: written out for clusters in every state."""
+"""The rows of the first page, written out for clusters in every state."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ HEALTHY: dict[str, tuple[str, str, str]] = {
     "Ready": ("True", "PrimaryUp", "x-0 takes writes"),
     "Degraded": ("False", "AsWanted", ""),
 }
-LOST = ("False", "NoPrimary", "nobody takes writes")
+LOST = ("False", "NoPrimary", "no member accepts writes")
 ROWS = [
     row(cluster("fine", **HEALTHY)),
     row(cluster("old", team="payments", version="14", **HEALTHY)),
@@ -50,14 +50,14 @@ def summaries(rows: list[Row], *, needing: bool) -> list[str]:
     return [f"{len(it.rows)} {it.health.word}: {it.sentence}" for it in matters(rows, needing_attention=needing)]
 
 
-def test_one_cause_is_one_line_and_what_pgherd_does_itself_stands_apart() -> None:
+def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None:
     assert summaries(ROWS, needing=True) == [
-        "1 failed: nobody takes writes",
+        "1 failed: no member accepts writes",
         "2 degraded: spec.volume.size: is required",
     ]
     assert summaries(ROWS, needing=False) == [
         "1 degraded: limps-1 does not follow",
-        "1 changing: nobody takes writes",
+        "1 changing: no member accepts writes",
         "1 changing: not yet reconciled by an operator",
     ]
 
@@ -78,7 +78,7 @@ def test_search(words: str, names: list[str]) -> None:
     assert [found.name for found in search(ROWS, words)] == names
 
 
-def test_the_herd_stands_by_team() -> None:
+def test_the_fleet_is_grouped_by_team() -> None:
     assert {team: len(rows) for team, rows in by_team(ROWS).items()} == {"acid": 7, "payments": 1}
 
 
@@ -113,12 +113,12 @@ def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], e
         "no member takes writes; container postgres: CrashLoopBackOff: the clone cannot be made: no backup",
     ],
 )
-def test_a_new_cluster_that_cannot_start_needs_somebody(why: str) -> None:
+def test_a_new_cluster_that_cannot_start_needs_action(why: str) -> None:
     found = row(cluster("x", Ready=("False", "NoPrimary", why), Progressing=("True", "Creating", "")))
     assert (found.health.word, found.needs_attention) == ("degraded", True)
 
 
-def test_a_hibernated_cluster_is_as_wanted() -> None:
+def test_a_hibernated_cluster_is_in_its_desired_state() -> None:
     sleeping = row(cluster("asleep", Ready=("False", "Hibernated", "the cluster sleeps")))
     assert not matters([sleeping], needing_attention=False)
     assert not search([sleeping], "status:not-ok")

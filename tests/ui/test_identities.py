@@ -1,4 +1,4 @@
-"""The API server says who signed in, in the newest version of SelfSubjectReview that it serves."""
+"""The API server identifies the user, through the newest version of SelfSubjectReview that it serves."""
 
 from __future__ import annotations
 
@@ -56,10 +56,10 @@ async def identities(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIte
 async def test_a_token_is_known_to_each_supported_kubernetes(identities: Identities) -> None:
     assert (await identities.program(Secret(TOKEN))).name == "ann"
     with pytest.raises(Forbidden, match="does not accept this token"):
-        await identities.program(Secret("of nobody"))
+        await identities.program(Secret("unknown"))
 
 
 @pytest.mark.parametrize("identities", ["none"], indirect=True)
-async def test_a_server_without_the_review_is_named_with_its_cure(identities: Identities) -> None:
+async def test_a_server_without_the_review_is_reported_with_a_fix(identities: Identities) -> None:
     with pytest.raises(PgherdError, match=r"use Kubernetes 1\.28 or newer"):
         await identities.program(Secret(TOKEN))

@@ -1,4 +1,4 @@
-"""A token is worth something only if the issuer made it, for this console, for this visit, and a moment ago."""
+"""A token is valid only if the issuer created it recently, for this console and for this sign-in."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Claims = dict[str, Any]
 
 @dataclass
 class Dishonest:
-    """An issuer that says whatever a test wants. ``sign`` makes the token of the claims."""
+    """An issuer that returns whatever a test chooses. ``sign`` builds the token from the claims."""
 
     key: RSAKey = field(default_factory=lambda: RSAKey.generate_key(2048, {"kid": "a"}))
     url: str = ""
@@ -130,7 +130,7 @@ async def test_a_token_that_was_made_for_something_else(
 
 
 def signed_by_hand(header: Claims, claims: Claims, secret: bytes) -> str:
-    """With the public key as a shared secret, or with nothing: what a careless reader takes."""
+    """Sign with the public key as a shared secret, or not at all. A careless verifier accepts both."""
 
     def encoded(part: bytes) -> str:
         return base64.urlsafe_b64encode(part).rstrip(b"=").decode()
@@ -151,7 +151,7 @@ async def test_a_token_that_the_issuer_did_not_sign(server: Dishonest, arrive: C
             await arrive(lambda nonce, forge=forge: forge(server.claims(nonce)))
 
 
-async def test_an_answer_to_a_visit_that_nobody_began(server: Dishonest) -> None:
+async def test_a_response_to_an_unknown_sign_in(server: Dishonest) -> None:
     server.answer = {"id_token": server.token(server.claims("n"))}
     with pytest.raises(Forbidden):
         await Issuer(Client(server.url, CONSOLE)).finish(visit("code=c&state=s", {}))

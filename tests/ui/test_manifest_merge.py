@@ -1,4 +1,4 @@
-"""Two people change one cluster: nobody's change is undone by somebody who had not seen it."""
+"""Two users change one cluster. Neither undoes a change that they have not seen."""
 
 from __future__ import annotations
 

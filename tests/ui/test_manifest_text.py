@@ -58,7 +58,7 @@ def test_one_field_and_no_comment_is_touched(path: str, value: object, lines: li
     assert value_at(changed, path.split(".")) == (str(value).lower() if isinstance(value, bool) else str(value))
 
 
-def test_what_cannot_be_changed_is_said() -> None:
+def test_unchangeable_fields_are_reported() -> None:
     assert value_at("a: [", ["a"]) == ""
     with pytest.raises(ManifestError, match="is not valid YAML"):
         with_value("a: [", ["a"], 1)

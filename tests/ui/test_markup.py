@@ -1,4 +1,4 @@
-"""What databases and people write is shown as text."""
+"""Content from databases and users is shown as plain text."""
 
 from __future__ import annotations
 

@@ -15,5 +15,5 @@ from pgherd.ui.pages.operations import OPERATIONS
     ],
 )
 def test_a_button_says_which_member_it_is_about(word: str, value: str, button: str) -> None:
-    """The list beside it may show another one, whose plan nobody has seen."""
+    """The list next to it may show another change, whose plan the user has not seen."""
     assert OPERATIONS[word].button(value) == button

@@ -38,17 +38,17 @@ async def test_neither_a_change_nor_a_deletion_reaches_the_new_cluster(
     server: Server, browser: httpx2.AsyncClient
 ) -> None:
     await server.kube.create(POSTGRESQLS, MANIFEST)
-    former = (await server.kube.get(CLUSTER))["metadata"]
+    previous = (await server.kube.get(CLUSTER))["metadata"]
     await server.kube.delete(CLUSTER)
     await server.kube.create(POSTGRESQLS, MANIFEST)
     present = await server.kube.get(CLUSTER)
-    assert present["metadata"]["generation"] == former["generation"]
+    assert present["metadata"]["generation"] == previous["generation"]
 
     edited = yaml.safe_dump({**MANIFEST, "spec": {**MANIFEST["spec"], "numberOfInstances": 1}})
-    change = {"manifest": edited, "begun": yaml.safe_dump(MANIFEST), "apply": "{uid}/{generation}".format(**former)}
+    change = {"manifest": edited, "begun": yaml.safe_dump(MANIFEST), "apply": "{uid}/{generation}".format(**previous)}
     answer = await browser.post(f"{PAGE}/plan", data=change)
     assert "Nothing has happened yet" in answer.text
-    deletion = {"name": "default/acid-minimal-cluster", "uid": former["uid"]}
+    deletion = {"name": "default/acid-minimal-cluster", "uid": previous["uid"]}
     answer = await browser.post(f"{PAGE}/delete", data=deletion)
     assert "recreated" in answer.text
     assert await server.kube.get(CLUSTER) == present

@@ -1,4 +1,4 @@
-"""An open page gets what is new, and no more."""
+"""An open page receives only the changes."""
 
 from __future__ import annotations
 

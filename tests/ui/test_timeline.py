@@ -1,4 +1,4 @@
-"""The drawing of what can be restored."""
+"""The timeline of restorable times."""
 
 from __future__ import annotations
 

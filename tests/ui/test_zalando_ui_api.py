@@ -1,4 +1,4 @@
-"""Programs that were written for the reference's UI get the shapes that they know, and their updates spare the rest."""
+"""Programs written for the Zalando UI get the shapes that they expect, and their updates keep other fields."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_a_base_backup_names_its_segments() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wanted", "patch"),
+    ("desired", "patch"),
     [
         ({"postgresql": {"version": "18"}}, {"postgresql": {"version": "18"}}),
         ({"volume": {"size": "2Gi", "iops": None}}, {"volume": {"size": "2Gi"}}),
@@ -72,14 +72,14 @@ def test_a_base_backup_names_its_segments() -> None:
     ],
     ids=str,
 )
-def test_an_update_changes_what_it_names(wanted: dict[str, Any], patch: dict[str, Any]) -> None:
-    assert patch_of(wanted, SPEC) == patch
+def test_an_update_changes_what_it_names(desired: dict[str, Any], patch: dict[str, Any]) -> None:
+    assert patch_of(desired, SPEC) == patch
 
 
 @pytest.mark.parametrize(
     "wrong", [{"numberOfInstances": "3"}, {"numberOfInstances": True}, {"volume": {"size": "10"}}, {"users": ["one"]}]
 )
-def test_what_cannot_be_used_is_named(wrong: dict[str, Any]) -> None:
+def test_unusable_values_are_named(wrong: dict[str, Any]) -> None:
     with pytest.raises(ManifestError, match=next(iter(wrong))):
         patch_of(wrong, SPEC)
 

@@ -54,7 +54,7 @@ async def greeting(address: str) -> str:
 
 
 async def reach(address: str, name: str) -> None:
-    """The proxy follows the Endpoints a moment later; ``name`` empty waits for a refusal."""
+    """Wait until the proxy follows the Endpoints. An empty ``name`` waits for a refusal."""
     async with asyncio.timeout(60):
         while True:
             try:

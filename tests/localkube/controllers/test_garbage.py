@@ -93,7 +93,7 @@ async def test_owners_of_a_custom_kind() -> None:
         await machine.until("the child goes", lambda: names(machine) == {"stays"})
 
 
-async def test_a_namespace_goes_with_all_it_has() -> None:
+async def test_a_namespace_is_deleted_with_its_content() -> None:
     async with local_machine() as machine:
         machine.api.create("namespaces", {"metadata": {"name": "team"}})
         accounts = "serviceaccounts"

@@ -1,6 +1,6 @@
 """Deployments, Jobs and CronJobs: the same tests on localkube's controllers and on Kubernetes' own.
 
-There is no node: the test says of each pod what becomes of it. Pods that are real processes are in ``test_poolers.py``.
+There is no node, so the test sets each pod's status. ``test_poolers.py`` covers pods with real processes.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def kubernetes_controllers(
 
 @dataclass
 class Place:
-    """A namespace, and who plays its node."""
+    """A namespace and the stand-in for its node."""
 
     kube: KubeServer
     namespace: str
@@ -78,7 +78,7 @@ class Place:
         self.call("PATCH", path, body, **MERGE)
 
     def pods(self) -> list[Object]:
-        """Those that are not on their way out, the oldest first."""
+        """Return the pods that are not terminating, oldest first."""
         staying = [pod for pod in self.get("pods")["items"] if "deletionTimestamp" not in pod["metadata"]]
         return sorted(staying, key=lambda pod: pod["metadata"]["creationTimestamp"])
 
@@ -157,7 +157,7 @@ def test_a_deployment_says_how_many_pods_serve(place: Place) -> None:
     eventually(lambda: counts(place) == ready, "the status names two ready pods")
     serving = {"Available": "True MinimumReplicasAvailable", "Progressing": "True NewReplicaSetAvailable"}
     eventually(lambda: conditions(place) == serving, "it is available")
-    # One that falls ill later is no rollout.
+    # A pod that becomes unhealthy later does not count as a rollout.
     place.tell(place.pods()[0], {"conditions": [{"type": "Ready", "status": "False"}]})
     place.tell(place.pods()[1], {"conditions": [{"type": "Ready", "status": "False"}]})
     serving["Available"] = "False MinimumReplicasUnavailable"
@@ -243,7 +243,7 @@ def finished(place: Place, name: str = "j") -> list[tuple[str, str]]:
     return [(condition["type"], condition["reason"]) for condition in conditions]
 
 
-def test_a_job_ends_with_its_pod_and_goes_after_its_time(place: Place) -> None:
+def test_a_job_ends_with_its_pod_and_is_deleted_after_its_ttl(place: Place) -> None:
     make_job(place, ttlSecondsAfterFinished=3)
     assert place.pods()[0]["metadata"]["labels"]["job-name"] == "j"
     place.end(place.pods()[0], "Succeeded")
@@ -304,7 +304,7 @@ def test_a_job_that_runs_forbids_the_next(place: Place) -> None:
     assert jobs(place) == first
 
 
-def test_finished_jobs_beyond_the_limit_go(place: Place) -> None:
+def test_finished_jobs_beyond_the_limit_are_deleted(place: Place) -> None:
     make_cron_job(place, successfulJobsHistoryLimit=1)
     owner = place.get("cronjobs/c")["metadata"]
     reference = {"apiVersion": "batch/v1", "kind": "CronJob", "name": "c", "uid": owner["uid"], "controller": True}

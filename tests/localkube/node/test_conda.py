@@ -84,7 +84,7 @@ def test_the_channel_is_where_conda_has_it(home: Path, settings: str, address: s
     assert conda.address() == address
 
 
-def test_the_environment_comes_before_files(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_environment_overrides_files(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (home / ".condarc").write_text("channel_alias: https://a.example")
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "https://d.example/")
     assert conda.address() == "https://d.example/conda-forge"

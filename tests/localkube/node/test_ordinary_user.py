@@ -34,7 +34,7 @@ def test_pods_of_an_ordinary_user() -> None:
 
 @pytest.mark.skipif(os.getuid() != 0, reason="an ordinary user's pods run as that user")
 def test_a_home_below_a_closed_folder_is_refused(tmp_path: Path) -> None:
-    """PostgreSQL's programs would not find each other there, whatever Python can read."""
+    """PostgreSQL's programs would not find each other there, even if Python can read them."""
     tmp_path.chmod(0o700)
     home = tmp_path / "home"
     home.mkdir()

@@ -34,7 +34,7 @@ def test_expansion(text: str, result: str) -> None:
     assert expand(text, {"A": "1"}) == result
 
 
-def test_images_are_found_by_repository_whatever_the_tag() -> None:
+def test_images_are_found_by_repository_with_any_tag() -> None:
     entry = {
         "command": ["{python}"],
         "packages": [{"kind": "postgresql", "major_from": {"env": ["A", "B"], "default": 16}}],
@@ -89,9 +89,9 @@ def test_addresses_are_remembered_and_not_soon_given_again(tmp_path: Path) -> No
     second = again.take("two")
     assert second != first
     assert again.take("three", "127.9.9.14") == "127.9.9.14"
-    for wanted in (second, "127.9.8.1"):
+    for desired in (second, "127.9.8.1"):
         with pytest.raises(AddressesError):
-            again.take("four", wanted)
+            again.take("four", desired)
     with pytest.raises(AddressesError, match="every address"):
         [again.take(str(number)) for number in range(9)]
     with pytest.raises(AddressesError, match="127"):
@@ -100,7 +100,7 @@ def test_addresses_are_remembered_and_not_soon_given_again(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("major", [16, 17])
 def test_postgresql_once_for_all_who_ask(major: int) -> None:
-    """One from a wheel, one from conda-forge; each has all libraries, its extensions', too."""
+    """One version comes from a wheel and one from conda-forge. Each has all libraries, including its extensions'."""
     with ThreadPoolExecutor() as pool:
         (place,) = set(pool.map(lambda _: binaries(major), range(3)))
     assert wheels.missing_libraries(place) == {}
@@ -138,7 +138,7 @@ def test_a_wheel_that_is_not_the_pinned_one_is_refused(tmp_path: Path, monkeypat
     ("text", "expected"),
     [("", None), ("500Mi", 500 * 1024**2), ("1Gi", 1024**3), ("1.5Gi", 3 * 2**29), ("64M", 64_000_000), ("100", 100)],
 )
-def test_a_container_is_told_its_memory(text: str, expected: int | None) -> None:
+def test_a_container_learns_its_memory_limit(text: str, expected: int | None) -> None:
     assert memory_limit({"resources": {"limits": {"memory": text}}} if text else {}) == expected
 
 

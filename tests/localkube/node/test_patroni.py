@@ -1,4 +1,4 @@
-"""Real Patroni and PostgreSQL as pods: what the node must never get wrong."""
+"""Real Patroni and PostgreSQL as pods: the guarantees that the node must keep."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def configuration() -> str:
     return yaml.safe_dump(patroni)
 
 
-# What the instance runtime does in earnest, in five lines of shell.
+# A five-line shell version of the instance runtime.
 START = """
 set -e
 rest=$PGHERD_LISTEN_ADDRESS:8008 server=$PGHERD_LISTEN_ADDRESS:5432

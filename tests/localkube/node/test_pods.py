@@ -1,4 +1,4 @@
-"""Pods of small shell programs: what they find, what becomes of them, what is said about them."""
+"""Pods of small shell programs: their environment, lifecycle and status."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def test_environment() -> None:
 
 
 async def test_an_image_names_services_and_folders() -> None:
-    """There is no DNS, and a pod's own folder goes with it."""
+    """There is no DNS, and a pod's own folder is deleted with it."""
     image = {"command": ["sh"], "services": ["PGHOST"], "folders": {"KEPT": "kept"}}
     async with local_machine(images={"test/python": image}) as machine:
         script = 'echo "$PGHOST" > "$KEPT/host"; sleep 1000'
@@ -79,7 +79,7 @@ async def test_an_image_names_services_and_folders() -> None:
         assert file.read_text().strip() == service["spec"]["clusterIP"]
 
 
-async def test_what_a_container_lacks_is_said_and_waited_for() -> None:
+async def test_missing_inputs_of_a_container_are_reported_and_awaited() -> None:
     async with local_machine() as machine:
         need = [{"name": "S", "valueFrom": {"secretKeyRef": {"name": "late", "key": "k"}}}]
         machine.make_pod("p", "echo have $S; sleep 1000", env=need)
@@ -187,7 +187,7 @@ async def test_phases_of_pods_that_end(policy: str, code: int, phase: str, resta
         await machine.until("it stays", lambda: machine.pod("p")["status"]["phase"] == phase)
 
 
-async def test_a_program_that_is_not_there() -> None:
+async def test_a_missing_program() -> None:
     async with local_machine() as machine:
         machine.make_pod("p", "", command=["no-such-program"], spec={"restartPolicy": "Never"})
         await machine.until("it fails", lambda: machine.pod("p")["status"]["phase"] == "Failed")
@@ -214,7 +214,7 @@ async def test_init_containers_run_first_and_in_order() -> None:
 
 @EVERY_WAY
 async def test_the_end_of_a_pod(namespaces: bool) -> None:
-    """SIGTERM, and at the end SIGKILL for whoever does not listen or has stolen away."""
+    """Processes get SIGTERM first. Those that ignore it or have detached get SIGKILL."""
     async with local_machine(namespaces=namespaces) as machine:
         script = "trap 'echo term' TERM; setsid sh -c 'sleep 1000 & sleep 1001' & while :; do sleep 0.2; done"
         machine.make_pod("p", f"{script}", spec={"terminationGracePeriodSeconds": 3})
@@ -246,7 +246,7 @@ print("asked", flush=True)
     ids=["late", "waits"],
 )
 async def test_a_young_program_is_asked_to_end_when_it_listens(script: str) -> None:
-    """It is process 1, for which the kernel throws such a signal away before."""
+    """It is process 1, for which the kernel discards the signal until a handler exists."""
     async with local_machine() as machine:
         machine.make_pod("p", script, spec={"terminationGracePeriodSeconds": 600})
         await machine.logged("p", "begun")
@@ -257,7 +257,7 @@ async def test_a_young_program_is_asked_to_end_when_it_listens(script: str) -> N
 
 
 async def test_a_program_that_waits_for_signals_is_asked_to_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As the supervisor of a database pod does. The kernel shows such a signal neither as caught nor as blocked."""
+    """A database pod's supervisor does this. The kernel shows such a signal as neither caught nor blocked."""
     monkeypatch.setattr(processes, "START_SECONDS", 600)
     program = "import signal as s; s.pthread_sigmask(s.SIG_BLOCK, [15]); print('waits', flush=True); s.sigwait([15])"
     async with local_machine() as machine:
@@ -362,7 +362,7 @@ async def test_probes() -> None:
         assert {"Unhealthy", "Killing"} <= reasons
 
 
-async def test_what_only_a_real_cluster_does_is_said() -> None:
+async def test_features_of_real_clusters_only_are_reported() -> None:
     async with local_machine() as machine:
         machine.make_pod("p", "sleep 1000", startupProbe={"tcpSocket": {"port": 80}})
         await machine.until("said", lambda: state(machine, "p") == "CreateContainerConfigError")
@@ -422,7 +422,7 @@ while text := session.recv(4):
     open(text, "w").close()
     session.sendall(text)
 '"""
-"""Sends back what it hears, and makes a file of that name."""
+"""Echoes its input and creates a file with that name."""
 WAITS = """exec python3 -c '
 import os, signal, socket
 signal.signal(signal.SIGTERM, lambda *_: None)
@@ -444,8 +444,8 @@ async def welcomed(address: str) -> tuple[asyncio.StreamReader, asyncio.StreamWr
         await asyncio.sleep(0.05)
 
 
-async def test_sessions_go_on_while_their_pod_is_not_ready() -> None:
-    """As with kube-proxy; new ones are refused."""
+async def test_sessions_continue_while_their_pod_is_not_ready() -> None:
+    """This matches kube-proxy. New connections are refused."""
     async with local_machine() as machine:
         ready = {"exec": {"command": ["test", "!", "-e", "busy"]}, "periodSeconds": 1}
         machine.make_pod("p", ANSWERS, readinessProbe=ready, metadata={"labels": {"app": "x"}})
@@ -467,7 +467,7 @@ async def test_sessions_go_on_while_their_pod_is_not_ready() -> None:
         writer.close()
 
 
-async def test_a_drain_lets_the_clients_of_services_go() -> None:
+async def test_a_drain_releases_the_clients_of_services() -> None:
     """A pooler that is asked to end waits for each of its clients."""
     async with local_machine() as machine:
         machine.make_pod("p", WAITS, metadata={"labels": {"app": "x"}})

@@ -1,4 +1,4 @@
-# What accounts of pods ask for, but not Kubernetes' own: enough to say which rights were used.
+# Logs the requests of ServiceAccounts, except Kubernetes' own, to show which permissions were used.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

@@ -1,4 +1,4 @@
-"""The API server misbehaves in every way that it can: what somebody did to a child is mended all the same."""
+"""The operator repairs changed children under every kind of API server fault."""
 
 from __future__ import annotations
 
@@ -54,14 +54,14 @@ def selector(platform: LocalkubePlatform, cluster: Cluster) -> str:
     ids=lambda faults: "+".join(f"{one['action']}{one.get('code', '')}" for one in faults),
 )
 def test_children_come_back(paper: LocalkubePlatform, bare: Cluster, faults: list[Mapping[str, Any]]) -> None:
-    """One child is changed, another deleted, while the fault stands."""
+    """One child is changed and another deleted while the fault is active."""
     other = f"{paper.core}/services/{bare.name}"
     paper.clear_faults()
-    # A watch is cut at once, so what is to come after it stands first.
+    # A watch is cut immediately, so the faults that should follow are added first.
     for fault in faults:
         paper.fault(**fault)
     uid = paper.api.get(other)["metadata"]["uid"]
-    # The administrator's own calls meet the rules too, so what is done here is done by other verbs than those.
+    # The rules also apply to the test's own calls, so it uses other verbs here.
     changed = paper.api.get(f"{paper.core}/services/{bare.name}-repl")
     changed["spec"]["selector"]["spilo-role"] = "nobody"
     paper.api.call("PUT", f"{paper.core}/services/{bare.name}-repl", changed)
@@ -75,10 +75,10 @@ def test_children_come_back(paper: LocalkubePlatform, bare: Cluster, faults: lis
 
 
 def test_stale_list(paper: LocalkubePlatform, bare: Cluster) -> None:
-    """After a 410 the list that is served is older than what was seen: nothing is made twice, nothing goes back."""
+    """After a 410, the server returns an older list. Nothing is created twice or reverted."""
     path = f"{paper.core}/services/{bare.name}-repl"
     revision = int(paper.api.get(f"{paper.core}/services")["metadata"]["resourceVersion"])
-    paper.api.merge(path, {"metadata": {"annotations": {"somebody": "was here"}}})
+    paper.api.merge(path, {"metadata": {"annotations": {"visitor": "was here"}}})
     late = Cluster(paper.api, "acid-late").create(numberOfInstances=0)
     eventually(lambda: late.word == "Running", "a cluster that the stale list does not know")
     uids = {name: one["metadata"]["uid"] for name, one in late.children("services").items()}
@@ -114,7 +114,7 @@ def test_younger_history(paper: LocalkubePlatform, bare: Cluster) -> None:
     paper.localkube.start()
     eventually(paper.answers, "localkube is back, with its former memory")
     assert paper.api.find(forgotten.path) is None
-    # The operator's Lease may have gone back as well; it must not lead without, so it ends and is started again.
+    # The Lease may also have been reverted. The operator must not lead without it, so it exits and is restarted.
     assert "history" not in paper.api.get(path)["metadata"]["annotations"]
     paper.api.call("DELETE", path)
     eventually(lambda: paper.api.find(path), "the operator follows the new history")
@@ -123,7 +123,7 @@ def test_younger_history(paper: LocalkubePlatform, bare: Cluster) -> None:
 
 
 def test_start_against_many_clusters(paper: LocalkubePlatform) -> None:
-    """An operator that starts writes nothing but what somebody edited or deleted meanwhile, and that it mended it."""
+    """A starting operator writes only the objects that were edited or deleted meanwhile, and events about that."""
     small: dict[str, Any] = {"numberOfInstances": 0, "users": {}, "databases": {}}
     names = [f"acid-many-{number}" for number in range(MANY)]
     with ThreadPoolExecutor(8) as pool:
@@ -139,12 +139,14 @@ def test_start_against_many_clusters(paper: LocalkubePlatform) -> None:
     paper.clear_faults()
     paper.operator.start()
     paper.free_lease()
-    eventually(lambda: paper.api.get(f"{paper.core}/{edited}")["spec"]["selector"]["spilo-role"] == "replica", "mended")
+    eventually(
+        lambda: paper.api.get(f"{paper.core}/{edited}")["spec"]["selector"]["spilo-role"] == "replica", "it is repaired"
+    )
     eventually(lambda: paper.api.find(f"{paper.core}/{deleted}"), "the deleted one is back")
     eventually(paper.operator.idle, "all clusters were looked at")
     after = everything(paper)
     touched = {name for name, version in after.items() if before.get(name) != version}
-    # Endpoints follow the deleted service by Kubernetes' own hand, before or after the look.
+    # Kubernetes removes the Endpoints of the deleted Service, before or after this check.
     others = {f"postgresqls/{names[7]}", f"postgresqls/{names[-1]}", f"endpoints/{names[-1]}"}
     histories = {f"configmaps/{name}-history" for name in (names[7], names[-1])}
     assert touched - others == {edited, deleted} | histories

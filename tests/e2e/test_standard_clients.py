@@ -1,4 +1,4 @@
-"""The whole system before judges that nobody here wrote: kubectl, patronictl, psql, pgbench."""
+"""The whole system with independent clients: kubectl, patronictl, psql and pgbench."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-members")]
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples/minimal.yaml"
 NAME = "acid-minimal-cluster"
 COLUMNS = ["NAME", "TEAM", "VERSION", "PODS", "VOLUME", "CPU-REQUEST", "MEMORY-REQUEST", "AGE", "STATUS"]
-"""Of the reference (spec api 1)."""
+"""The Zalando operator's columns (spec api 1)."""
 
 
 @pytest.fixture(scope="module")
@@ -145,15 +145,15 @@ def test_pgbench_during_a_switchover(
     judged: Cluster, kubectl: Kubectl, record_property: Callable[[str, object], None]
 ) -> None:
     """patronictl in the pod switches over under load: clients that come again soon find the new primary."""
-    former, heir = judged.primary(), judged.replicas()[0]
+    previous, heir = judged.primary(), judged.replicas()[0]
 
     def list_members() -> list[dict[str, str]]:
-        found: list[dict[str, str]] = json.loads(kubectl("exec", former, "--", "patronictl", "list", "-f", "json"))
+        found: list[dict[str, str]] = json.loads(kubectl("exec", previous, "--", "patronictl", "list", "-f", "json"))
         return found
 
     eventually(lambda: {one["State"] for one in list_members()} == {"running", "streaming"}, "the replica streams")
     listed = list_members()
-    assert {one["Member"]: one["Role"] for one in listed} == {former: "Leader", heir: "Replica"}
+    assert {one["Member"]: one["Role"] for one in listed} == {previous: "Leader", heir: "Replica"}
 
     def transactions() -> int:
         return int(judged.ask("SELECT count(*) FROM pgbench_history", database="foo", user="zalando"))
@@ -163,17 +163,17 @@ def test_pgbench_during_a_switchover(
     with bench:
         eventually(lambda: transactions() > 100, "transactions are committed")
         begin = time.time()
-        words = ["patronictl", "switchover", NAME, "--leader", former, "--candidate", heir, "--force"]
-        assert "Successfully switched over" in kubectl("exec", former, "--", *words)
+        words = ["patronictl", "switchover", NAME, "--leader", previous, "--candidate", heir, "--force"]
+        assert "Successfully switched over" in kubectl("exec", previous, "--", *words)
         eventually(lambda: judged.primary() == heir and judged.writable(heir), "the new primary takes writes")
-        eventually(lambda: not judged.writable(former) and judged.settled(), "the old one follows")
+        eventually(lambda: not judged.writable(previous) and judged.settled(), "the old one follows")
         so_far = transactions()
         eventually(lambda: transactions() > so_far + 100, "transactions are committed again")
         end = time.time()
-    assert all(begin <= moment <= end for moment, _ in bench.given_up), bench.given_up
+    assert all(begin <= timestamp <= end for timestamp, _ in bench.given_up), bench.given_up
     assert "number of transactions actually processed: 400/400" in bench.run("-c", "8", "-t", "50")
 
-    # What was committed is there, each once: pgbench's own invariant.
+    # pgbench's own invariant: each committed transaction exists exactly once.
     sums = "SELECT (SELECT sum(delta) FROM pgbench_history) = (SELECT sum(abalance) FROM pgbench_accounts)"
     assert judged.ask(sums, database="foo", user="zalando") is True
     with judged.connect(database="foo", user="zalando") as session:

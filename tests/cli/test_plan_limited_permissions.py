@@ -21,7 +21,7 @@ MINIMAL = ROOT / "examples/minimal.yaml"
 
 @pytest.fixture
 def limited(server: Server, cluster: Cluster) -> tuple[Server, Faults]:
-    """A server, and what it refuses."""
+    """A server and the requests that it refuses."""
     return server, cluster.faults
 
 
@@ -62,7 +62,7 @@ async def test_secrets_that_may_not_be_read_are_not_known(
     assert "the connection pooler (master)" in [one["what"] for one in facts["heldBack"]]
 
 
-async def test_what_the_configuration_names_and_may_not_be_read_is_not_known(
+async def test_an_unreadable_object_named_in_the_configuration_is_unknown(
     limited: tuple[Server, Faults], capsys: pytest.CaptureFixture[str]
 ) -> None:
     facts = await planned(

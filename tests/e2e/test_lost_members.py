@@ -1,4 +1,4 @@
-"""Most of a cluster is lost, or all of it: what comes back leads, and no acknowledged row is missing."""
+"""Most or all members are lost. A returning member leads, and no acknowledged row is missing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
     pytest.mark.needs("processes"),
-    pytest.mark.xdist_group("e2e-sick-clusters"),
+    pytest.mark.xdist_group("e2e-lost-members"),
 ]
 
 
@@ -26,7 +26,7 @@ def test_all_members_die_and_the_replica_is_back_first(shared: Platform, two: Cl
                 shared.kill_pod(pod)
             writer.progress()
             assert two.writable(heir)
-        eventually(two.well, f"{lost} is back and follows {heir}")
+        eventually(two.healthy, f"{lost} is back and follows {heir}")
         assert writer.lost() == set()
 
 
@@ -37,7 +37,7 @@ def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster:
     cluster.wait_settled(members=3)
 
     def confirm() -> int:
-        """Replicas that commits wait for: no other may lead without a person's word."""
+        """Wait for synchronous replicas. No other member may lead without a user's approval."""
         known = cluster.patroni(cluster.primary())
         return sum(member["role"] in CONFIRMING for member in known["members"]) if known else 0
 
@@ -58,5 +58,5 @@ def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster:
         for pod, volume in volumes.items():
             assert shared.api.get(f"{claims}/pgdata-{pod}")["metadata"]["uid"] != volume
         assert writer.lost() == set()
-    # It was the test that deleted it, not the operator.
+    # The test deleted it, not the operator.
     assert broken_invariants() == {f"{cluster.name}: the volume of {lost[0]}, which leads, was deleted"}

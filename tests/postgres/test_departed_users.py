@@ -1,4 +1,4 @@
-"""The role of a person who leaves a team, and comes back, on real servers."""
+"""The role of a user who leaves a team and returns, on real servers."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pgherd.plan.databases.sql_steps import RestoreLogin, RetireLogin, SetRoleSe
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection
 
-MOMENT = "2026-03-02T12:00:00Z"
+LEFT_AT = "2026-03-02T12:00:00Z"
 
 
 @pytest.fixture
@@ -35,15 +35,15 @@ async def roles(conn: Connection) -> dict[str, RoleFacts]:
 
 async def test_there_and_back(ann: Connection) -> None:
     assert (await roles(ann))["ann"].settings == {TEAM: "acid"}
-    await run_sql_step(ann, RetireLogin(reason="", role="ann", name="ann_deleted", moment=MOMENT))
+    await run_sql_step(ann, RetireLogin(reason="", role="ann", name="ann_deleted", left_at=LEFT_AT))
     (retired,) = (await roles(ann)).values()
     assert (retired.name, retired.flags) == ("ann_deleted", {"INHERIT"})
-    assert retired.settings == {TEAM: "acid", LEFT: MOMENT}
+    assert retired.settings == {TEAM: "acid", LEFT: LEFT_AT}
     await run_sql_step(ann, RestoreLogin(reason="", role="ann", present="ann_deleted"))
     (restored,) = (await roles(ann)).values()
     assert (restored.name, restored.flags, restored.settings) == ("ann", {"INHERIT", "LOGIN"}, {TEAM: "acid"})
 
 
 async def test_a_name_that_is_taken_stays(ann: Connection) -> None:
-    await run_sql_step(ann, RetireLogin(reason="", role="ann", name="ann", moment=MOMENT))
+    await run_sql_step(ann, RetireLogin(reason="", role="ann", name="ann", left_at=LEFT_AT))
     assert (await roles(ann))["ann"].flags == {"INHERIT"}

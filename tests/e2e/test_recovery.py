@@ -38,7 +38,7 @@ CREATE PUBLICATION pages FOR TABLE visit_24;
 CREATE VIEW names AS SELECT name FROM customer; CREATE SCHEMA data; CREATE TABLE data.ledger ();
 """
 ARCHIVE = f"shop={'店' * 19}!"
-"""As long as a name can be, so that nothing fits behind it, and with a sign that libpq reads as that of a setting."""
+"""The name has the maximum length, so no suffix fits, and contains a character that libpq treats specially."""
 
 
 @pytest.fixture(scope="module")
@@ -56,111 +56,113 @@ def pgherd(place: Platform, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 def done(place: Platform, *words: str) -> str:
-    """What it says. Fails when it was refused."""
+    """Return the command's output. Fail if it was refused."""
     end = pgherd(place, *words)
     assert end.returncode == 0, end.stderr
     return end.stdout + end.stderr
 
 
-async def test_what_was_lost_comes_back_and_what_lives_stays(archived: Platform) -> None:
-    living = Cluster(archived.api, "acid-living").create(numberOfInstances=1)
-    living.wait_settled(members=1)
-    with living.connect() as session:
+async def test_lost_data_is_recovered_and_current_data_stays(archived: Platform) -> None:
+    running = Cluster(archived.api, "acid-source").create(numberOfInstances=1)
+    running.wait_settled(members=1)
+    with running.connect() as session:
         session.execute(CONTENT)
         session.execute(f'CREATE DATABASE "{ARCHIVE}" OWNER shop')  # type: ignore[arg-type]
         session.execute(f"ALTER DATABASE \"{ARCHIVE}\" SET work_mem = '7MB'")  # type: ignore[arg-type]
-    eventually(lambda: "any point in time from" in pgherd(archived, "backups", living.name).stdout, "there is a backup")
-    moment = living.ask("SELECT clock_timestamp()")
-    eventually(lambda: living.ask("SELECT clock_timestamp()") > moment + timedelta(seconds=2), "some seconds later")
-    with living.connect() as session:
+    eventually(
+        lambda: "any point in time from" in pgherd(archived, "backups", running.name).stdout, "there is a backup"
+    )
+    timestamp = running.ask("SELECT clock_timestamp()")
+    eventually(lambda: running.ask("SELECT clock_timestamp()") > timestamp + timedelta(seconds=2), "some seconds later")
+    with running.connect() as session:
         session.execute("DROP TABLE customer CASCADE; UPDATE price SET amount = 0; DROP TABLE visit_24")
         session.execute("ALTER TABLE note DETACH PARTITION note_24; UPDATE note_24 SET text = 'new'")
         session.execute(f'DROP DATABASE "{ARCHIVE}"')  # type: ignore[arg-type]
 
-    refused = pgherd(archived, "look", living.name, "--at", "2020-01-01T00:00:00Z")
+    refused = pgherd(archived, "look", running.name, "--at", "2020-01-01T00:00:00Z")
     assert refused.returncode == 1
     assert "is the nearest restorable time" in refused.stderr
-    at = (moment + timedelta(seconds=1)).isoformat()
-    assert "--ttl 4h" in done(archived, "clone", living.name, "--at", at)
-    look = Cluster(archived.api, f"{living.name}-look")
-    assert look.ask("SELECT sum(amount) FROM price") == 3
-    assert look.ask("SHOW transaction_read_only") == "on"
-    assert look.ask("SHOW archive_command") == "/bin/true"
+    at = (timestamp + timedelta(seconds=1)).isoformat()
+    assert "--ttl 4h" in done(archived, "clone", running.name, "--at", at)
+    observe = Cluster(archived.api, f"{running.name}-look")
+    assert observe.ask("SELECT sum(amount) FROM price") == 3
+    assert observe.ask("SHOW transaction_read_only") == "on"
+    assert observe.ask("SHOW archive_command") == "/bin/true"
 
-    back = ("recover", living.name, "--yes")
+    back = ("recover", running.name, "--yes")
     said = done(archived, *back, "--table", "customer")
     assert "public.customer is in" in said
     place = f"-n {archived.api.namespace} --kubeconfig {archived.kubeconfig}"
-    assert f"pgherd recover {living.name} {place} --table public.names recovers the first" in said
+    assert f"pgherd recover {running.name} {place} --table public.names recovers the first" in said
     refused = pgherd(archived, *back, "--table", "ledger").stderr
     assert "has no table ledger in database postgres. To fix: --table data.ledger" in refused
-    assert living.ask("SELECT count(*) FROM customer") == 5000
-    assert living.ask("SELECT nextval('customer_id_seq')") > 5000
-    assert living.ask("SELECT count(*) FROM pg_indexes WHERE tablename = 'customer'") == 2
-    assert living.ask("SELECT count(*) FROM pg_constraint WHERE contype = 'f' AND convalidated") == 2
-    assert living.ask("SELECT tableowner FROM pg_tables WHERE tablename = 'customer'") == "shop"
-    assert living.ask("SELECT has_table_privilege('reader', 'customer', 'SELECT')") is True
+    assert running.ask("SELECT count(*) FROM customer") == 5000
+    assert running.ask("SELECT nextval('customer_id_seq')") > 5000
+    assert running.ask("SELECT count(*) FROM pg_indexes WHERE tablename = 'customer'") == 2
+    assert running.ask("SELECT count(*) FROM pg_constraint WHERE contype = 'f' AND convalidated") == 2
+    assert running.ask("SELECT tableowner FROM pg_tables WHERE tablename = 'customer'") == "shop"
+    assert running.ask("SELECT has_table_privilege('reader', 'customer', 'SELECT')") is True
 
     place = f"then_{datetime.fromisoformat(at):%Y%m%d_%H%M%S}"
     assert f"{place}.price is in" in done(archived, *back, "--table", "public.price")
-    assert living.ask("SELECT sum(amount) FROM price") == 0
-    assert living.ask(f"SELECT sum(amount) FROM {place}.price") == 3  # type: ignore[arg-type]
-    assert look.ask("SELECT sum(amount) FROM public.price") == 3
+    assert running.ask("SELECT sum(amount) FROM price") == 0
+    assert running.ask(f"SELECT sum(amount) FROM {place}.price") == 3  # type: ignore[arg-type]
+    assert observe.ask("SELECT sum(amount) FROM public.price") == 3
     assert "already" in pgherd(archived, *back, "--table", "price").stderr
 
-    partitions_come_back(archived, living, place, *back)
+    partitions_come_back(archived, running, place, *back)
     assert f"database {ARCHIVE} is in" in done(archived, *back, "--dbname", ARCHIVE)
-    assert living.ask("SHOW work_mem", database=ARCHIVE) == "7MB"
+    assert running.ask("SHOW work_mem", database=ARCHIVE) == "7MB"
     beside = longer(ARCHIVE, f"_{place}")
     assert f"database {beside} is in" in done(archived, *back, "--dbname", ARCHIVE)
     for database in (ARCHIVE, beside):
-        assert living.ask("SHOW work_mem", database=database) == "7MB"
-    await half_of_a_dump(archived, living, look)
+        assert running.ask("SHOW work_mem", database=database) == "7MB"
+    await half_of_a_dump(archived, running, observe)
 
-    goes_by_itself(archived, living, look)
+    goes_by_itself(archived, running, observe)
 
 
-def partitions_come_back(archived: Platform, living: Cluster, place: str, *back: str) -> None:
-    """To their place when they are gone; the copy of one that is there takes no part in anything."""
+def partitions_come_back(archived: Platform, running: Cluster, place: str, *back: str) -> None:
+    """Missing partitions are attached again. The copy of an existing partition stays detached."""
     assert "ALTER PUBLICATION pages ADD TABLE public.visit_24" in done(archived, *back, "--table", "visit_24")
-    assert living.ask("SELECT count(*) FROM visit") == 2
-    assert living.ask("SELECT count(*) FROM pg_index WHERE indrelid = 'visit_24'::regclass AND indisvalid") == 1
+    assert running.ask("SELECT count(*) FROM visit") == 2
+    assert running.ask("SELECT count(*) FROM pg_index WHERE indrelid = 'visit_24'::regclass AND indisvalid") == 1
     assert f"{place}.note_24 is in" in done(archived, *back, "--table", "note_24")
-    assert living.ask("SELECT count(*) FROM note") == 0
-    assert living.ask(f"SELECT text FROM {place}.note_24") == "old"  # type: ignore[arg-type]
+    assert running.ask("SELECT count(*) FROM note") == 0
+    assert running.ask(f"SELECT text FROM {place}.note_24") == "old"  # type: ignore[arg-type]
 
 
-async def half_of_a_dump(archived: Platform, living: Cluster, look: Cluster) -> None:
+async def half_of_a_dump(archived: Platform, running: Cluster, observe: Cluster) -> None:
     """A dump that ends too early, and one that PostgreSQL refuses: neither leaves anything."""
     kube = await connect(archived.kubeconfig)
     try:
         session = Session(kube, archived.api.namespace)
-        past, now = await server(session, look.name, "postgres"), await server(session, living.name, "postgres")
+        past, now = await server(session, observe.name, "postgres"), await server(session, running.name, "postgres")
         for text, end in (("CREATE TABLE half();", 3), ("CREATE TABLE half(); SELECT 1/0;", 0)):
             with pytest.raises(PgherdError, match="nothing was changed"):
                 await copy(past, now, ["sh", "-c", f"echo '{text}'; exit {end}"])
-            assert living.ask("SELECT to_regclass('half')") is None
+            assert running.ask("SELECT to_regclass('half')") is None
     finally:
         await kube.close()
 
 
-def goes_by_itself(archived: Platform, living: Cluster, look: Cluster) -> None:
+def goes_by_itself(archived: Platform, running: Cluster, observe: Cluster) -> None:
     """The annotation on a cluster that lives deletes nothing."""
     soon = (datetime.now(UTC) + timedelta(seconds=2)).isoformat()
-    for cluster in (living, look):
+    for cluster in (running, observe):
         archived.api.merge(cluster.path, {"metadata": {"annotations": {UNTIL: soon}}})
-    eventually(lambda: archived.api.find(look.path) is None, "the look is gone")
+    eventually(lambda: archived.api.find(observe.path) is None, "the look is gone")
     claims = archived.api.get(f"{archived.core}/persistentvolumeclaims")["items"]
-    assert [claim["metadata"]["name"] for claim in claims] == [f"pgdata-{living.name}-0"]
+    assert [claim["metadata"]["name"] for claim in claims] == [f"pgdata-{running.name}-0"]
     eventually(
-        lambda: "were not created for a temporary clone" in living.condition("Progressing")["message"], "it is said"
+        lambda: "were not created for a temporary clone" in running.condition("Progressing")["message"], "it is said"
     )
-    assert living.ask("SELECT count(*) FROM customer") == 5000
+    assert running.ask("SELECT count(*) FROM customer") == 5000
 
 
 @pytest.mark.long
-def test_a_cluster_returns_to_a_moment_in_place_and_back(archived: Platform) -> None:
-    """With the roles and passwords that the manifest wants now, and an operator that dies meanwhile."""
+def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> None:
+    """The result has the roles and passwords of the current manifest, even though the operator dies meanwhile."""
     cluster = Cluster(archived.api, "acid-turned").create()
     cluster.wait_settled(members=2)
     eventually(
@@ -168,19 +170,19 @@ def test_a_cluster_returns_to_a_moment_in_place_and_back(archived: Platform) -> 
     )
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT generate_series(1, 100) AS id")
-    moment = cluster.ask("SELECT clock_timestamp()")
-    eventually(lambda: cluster.ask("SELECT clock_timestamp()") > moment + timedelta(seconds=2), "some seconds later")
+    timestamp = cluster.ask("SELECT clock_timestamp()")
+    eventually(lambda: cluster.ask("SELECT clock_timestamp()") > timestamp + timedelta(seconds=2), "some seconds later")
     cluster.change(users={"zalando": ["superuser"], "foo_user": [], "later": []})
     eventually(lambda: cluster.ask("SELECT count(*) FROM pg_roles WHERE rolname = 'later'") == 1, "there is a new role")
     with cluster.connect() as session:
         session.execute("DELETE FROM kept")
 
-    at = (moment + timedelta(seconds=1)).isoformat()
+    at = (timestamp + timedelta(seconds=1)).isoformat()
     restore = ("restore", cluster.name, "--yes")
     with ThreadPoolExecutor() as pool:
         turning = pool.submit(done, archived, *restore, "--in-place", "--at", at)
         operations = f"{archived.api.root('pgherd.io/v1alpha1')}/postgresoperations"
-        # One only looks whether it is possible.
+        # This only checks that the restore is possible.
         eventually(lambda: len(archived.api.get(operations)["items"]) == 2, "it has begun")
         archived.operator.kill()
         archived.operator.start()
@@ -206,7 +208,7 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT generate_series(1, 100) AS id")
         session.execute("SELECT pg_switch_wal()")
-    moment = cluster.ask("SELECT clock_timestamp()")
+    timestamp = cluster.ask("SELECT clock_timestamp()")
     with cluster.connect() as session:
         session.autocommit = True
         session.execute("ALTER SYSTEM SET shared_preload_libraries = 'no_such_library'")
@@ -217,12 +219,12 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
     reason = 'PostgreSQL does not start: could not access file "no_such_library"'
     eventually(lambda: reason in pgherd(archived, "status", cluster.name).stdout, "the status has the reason")
     assert reason in pgherd(archived, "failover", cluster.name, "--to", "0", "--dry-run").stdout
-    done(archived, "restore", cluster.name, "--yes", "--at", moment.isoformat(), "--as", "acid-mended")
-    mended = Cluster(archived.api, "acid-mended")
-    mended.wait_settled(members=1)
-    assert mended.ask("SELECT count(*) FROM kept") == 100
+    done(archived, "restore", cluster.name, "--yes", "--at", timestamp.isoformat(), "--as", "acid-copied")
+    fixed = Cluster(archived.api, "acid-copied")
+    fixed.wait_settled(members=1)
+    assert fixed.ask("SELECT count(*) FROM kept") == 100
 
-    restored = done(archived, "restore", cluster.name, "--in-place", "--yes", "--at", moment.isoformat())
+    restored = done(archived, "restore", cluster.name, "--in-place", "--yes", "--at", timestamp.isoformat())
     assert "--back rolls back to the previous data" in restored
     assert cluster.ask("SELECT count(*), to_regclass('later') IS NULL FROM kept") == 100
     done(archived, "restore", cluster.name, "--confirm", "--yes")
@@ -238,7 +240,7 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
 
 @pytest.mark.long
 @pytest.mark.needs("full-volumes")
-def test_what_has_no_room_is_refused_before_it_begins() -> None:
+def test_a_recovery_without_disk_space_is_refused_before_it_begins() -> None:
     with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}, limited=True) as place:
         place.operator.start()
         cluster = Cluster(place.api, "acid-narrow").create(numberOfInstances=1, volume={"size": "700Mi"})
@@ -249,11 +251,11 @@ def test_what_has_no_room_is_refused_before_it_begins() -> None:
             lambda: "any point in time from" in pgherd(place, "backups", cluster.name).stdout, "there is a backup"
         )
         eventually(lambda: pgherd(place, "backup", cluster.name, "--yes").returncode == 0, "there is a large one")
-        moment = cluster.ask("SELECT clock_timestamp()")
+        timestamp = cluster.ask("SELECT clock_timestamp()")
         eventually(
-            lambda: cluster.ask("SELECT clock_timestamp()") > moment + timedelta(seconds=2), "some seconds later"
+            lambda: cluster.ask("SELECT clock_timestamp()") > timestamp + timedelta(seconds=2), "some seconds later"
         )
-        at = ("--at", (moment + timedelta(seconds=1)).isoformat())
+        at = ("--at", (timestamp + timedelta(seconds=1)).isoformat())
         refused = pgherd(place, "restore", cluster.name, "--in-place", "--yes", *at).stderr
         assert re.search(r"\d+ MiB are free on the volume, but \d+ are needed next to the current data", refused), (
             refused

@@ -1,4 +1,4 @@
-"""Waiting for a condition, never for a time."""
+"""Waits for a condition instead of a fixed time."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from client import UNREACHABLE
 from layout import HOME, MACHINES, Unable
 
 PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "300"))
-"""Seconds."""
+"""The deadline in seconds."""
 Answer = TypeVar("Answer")
 
 
 def wait(check: Callable[[], Answer | None], what: str) -> Answer:
-    """The first true answer. Unable after PATIENCE, with the last one and what does not stay up."""
+    """Return the first true result. After PATIENCE, raise Unable with the last result and crashing components."""
     end = time.monotonic() + PATIENCE
     last: object = None
     while time.monotonic() < end:
@@ -29,14 +29,14 @@ def wait(check: Callable[[], Answer | None], what: str) -> Answer:
                 return answer
         time.sleep(0.1)
     raise Unable(
-        f"waited {PATIENCE:.0f} s in vain for {what}; last answer: {last}.\n"
-        f"Started in the last seconds, and perhaps again and again: {', '.join(fresh()) or 'nothing'}.\n"
+        f"waited {PATIENCE:.0f} s for {what}; last answer: {last}.\n"
+        f"Recently started, possibly crashing: {', '.join(fresh()) or 'nothing'}.\n"
         f"The logs of all components are in {HOME}/*/log."
     )
 
 
 def fresh(seconds: float = 20) -> list[str]:
-    """Components whose process is younger than that."""
+    """Return the components whose process is younger than the given age."""
     begins = {
         f"{component.name} on {machine.name}": component / "supervise/pid"
         for machine in MACHINES.values()

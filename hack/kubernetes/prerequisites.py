@@ -1,4 +1,4 @@
-"""What the machine must have, and what is said where it has not."""
+"""Checks the requirements of the host and explains those that are not met."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ PACKAGES = {
 
 
 def check() -> None:
-    """Unable if this machine may not run containers; what it only lacks is installed."""
+    """Install missing programs. Raise Unable if this machine cannot run containers."""
     if platform.system() != "Linux":
-        raise elsewhere(f"A Kubernetes of one's own needs Linux, this is {platform.system()}.")
+        raise elsewhere(f"`make kubernetes` needs Linux, but this is {platform.system()}.")
     if os.geteuid() != 0:
-        raise elsewhere("A Kubernetes of one's own needs root: it makes namespaces and control groups.")
+        raise elsewhere("`make kubernetes` needs root to create namespaces and control groups.")
     if reason := groups.obstacle():
         raise elsewhere(reason)
     if len(str(HOME).split()) > 1:
-        raise Unable(f"PGHERD_KUBERNETES_HOME={HOME} has a blank, which not every component understands.")
+        raise Unable(f"PGHERD_KUBERNETES_HOME={HOME} contains a space, which some components do not support.")
     install_programs()
     tried = subprocess.run(
         ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "true"], capture_output=True, text=True, check=False
@@ -44,10 +44,10 @@ def check() -> None:
 
 
 def elsewhere(reason: str) -> Unable:
-    """A refusal that offers the other way."""
+    """Return an error that suggests using another cluster."""
     return Unable(
-        f"{reason}\nThe tests run on any cluster as well: KUBECONFIG=/path/to/kubeconfig make test-kubernetes\n"
-        "And `make up` needs neither root nor Kubernetes."
+        f"{reason}\nThe tests also run on any other cluster: KUBECONFIG=/path/to/kubeconfig make test-kubernetes\n"
+        "`make up` needs neither root nor Kubernetes."
     )
 
 
@@ -56,7 +56,7 @@ def missing_packages() -> list[str]:
 
 
 def install_programs() -> None:
-    """By apt, saying so; Unable where there is no apt or it fails."""
+    """Install programs with apt and log this. Raise Unable if apt is missing or fails."""
     packages = missing_packages()
     if not packages:
         return

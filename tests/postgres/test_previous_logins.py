@@ -1,4 +1,4 @@
-"""Logins of earlier rotations on real servers: what they own goes to their role, and what cannot go is seen before."""
+"""Logins of earlier rotations on real servers: their objects move to the role, and obstacles are found first."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LOGIN = "app250101"
 
 @pytest.fixture
 async def shop(conn: Connection, server: Server) -> AsyncIterator[Connection]:
-    """A database in which the former login made a table and let others read it."""
+    """A database in which the previous login created a table and let others read it."""
     for statement in (
         "CREATE ROLE app LOGIN",
         "CREATE ROLE reader",
@@ -38,7 +38,7 @@ async def shop(conn: Connection, server: Server) -> AsyncIterator[Connection]:
         await conn.execute(f"DROP ROLE IF EXISTS {role}")  # type: ignore[call-overload]
 
 
-async def test_a_former_login_hands_over_what_it_owns_and_goes(conn: Connection, shop: Connection) -> None:
+async def test_a_previous_login_hands_over_its_objects_and_is_dropped(conn: Connection, shop: Connection) -> None:
     seen = await read_catalogs(conn, ["app", "postgres"])
     assert seen.roles.keys() == {"app", "postgres", LOGIN}
     assert seen.roles[LOGIN].is_member_of("app")
