@@ -315,7 +315,7 @@ def test_a_backup_without_an_archive_is_refused() -> None:
 
 def test_a_backup_says_how_far_it_is() -> None:
     begun = running("base backup", "11:59:00", backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
-    (line,) = told(archiving(backup_pending=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
+    (line,) = told(archiving(wanted=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
     assert line == write("Running", f"{ONE} is taking a full base backup: storing base_1: 20 %")
 
 
