@@ -17,9 +17,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
+from pgdiagnosis.scrubbing import HIDDEN as HIDDEN
+from pgdiagnosis.scrubbing import scrub
 from pgherd.fields.paths import SENSITIVE
 
-HIDDEN = "********"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 """Annotation of kubectl: the whole manifest once more."""
 _NAMES = frozenset({"name", "valueFrom"})
@@ -62,25 +63,6 @@ def _hidden(value: Any) -> Any:
 SHORTEST = 4
 """A shorter value cannot be told from ordinary text; as the whole value of a field it is hidden anyway."""
 
-_SUSPICIOUS = (
-    # password 'x', password=x, "password": "x", PGPASSWORD=x, aws_secret_access_key = x
-    (
-        re.compile(
-            r"""((?:pass(?:word|wd|phrase)|secret[_-]?(?:access[_-]?)?key|api[_-]?key|auth[_-]?token)["']?\s*[=:]?\s*)"""
-            r"""(E?'(?:[^']|'')*'|"[^"]*"|(?<=[=:])\s*[^\s,;'"]+|(?<=[=:]\s)[^\s,;'"]+)""",
-            re.IGNORECASE,
-        ),
-        rf"\1{HIDDEN}",
-    ),
-    # scheme://user:password@host
-    (re.compile(r"(://[^:/@\s]+:)[^@\s]+(?=@)"), rf"\1{HIDDEN}"),
-    (re.compile(r"SCRAM-SHA-256\$\d+:\S+|\bmd5[0-9a-f]{32}\b"), HIDDEN),
-    (re.compile(r"(\b(?:Bearer|Basic)\s+)[A-Za-z0-9._~+/=-]{8,}"), rf"\1{HIDDEN}"),
-    (re.compile(r"\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*"), HIDDEN),
-    (re.compile(r"\b(?:AKIA|ASIA)[0-9A-Z]{16}\b"), HIDDEN),
-    (re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.S), HIDDEN),
-)
-
 
 class Scrubber:
     """``known``: values that are secret. ``public`` are never hidden: names of objects, whatever they are used for."""
@@ -95,9 +77,7 @@ class Scrubber:
         """The text with every secret replaced."""
         if self._known is not None:
             text = self._known.sub(HIDDEN, text)
-        for pattern, replacement in _SUSPICIOUS:
-            text = pattern.sub(replacement, text)
-        return text
+        return scrub(text)
 
 
 def _forms(value: str) -> set[str]:

@@ -1,0 +1,64 @@
+"""Runs all rules, and ranks their causes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec.structs import replace
+
+from pgdiagnosis.causes import Cause, Change, Kind
+from pgdiagnosis.frames import Frame
+from pgdiagnosis.rules import connections, locks, memory, processors, statements, storage
+from pgdiagnosis.rules.comparison import Comparison
+
+MOST = 5
+
+
+def diagnose(now: Frame, usual: Frame | None, changes: Sequence[Change] = ()) -> tuple[Cause, ...]:
+    """Return the causes, each with the recent change that is related to it.
+
+    Causes come before their effects, and otherwise the one that holds up more sessions comes first. Running out of
+    memory precedes all, because it disconnects clients, which then hold up nothing.
+    """
+    seen = Comparison(now, usual or Frame(now.end), changes)
+    found = [*locks.causes(seen), *storage.causes(seen), *_work(seen), *_present(memory.cause(seen))]
+    found += [_effect(cause, found) for cause in _present(connections.full_pool(seen))]
+    found += _present(connections.exhausted(seen))
+    found.sort(key=lambda cause: (cause.cause != Kind.OUT_OF_MEMORY, cause.follows, -cause.sessions))
+    return tuple(
+        replace(
+            cause,
+            sessions=round(cause.sessions, 1),
+            change=cause.change or cause.related(changes),
+            follows=cause.follows and cause is not found[0],
+        )
+        for cause in _distinct(found)[:MOST]
+    )
+
+
+def _work(seen: Comparison) -> list[Cause]:
+    """Explain sessions that work longer than usual: by their statements, by new load, or by a lack of resources."""
+    suspects = list(statements.suspects(seen))
+    found = _present(*map(statements.explained, suspects), connections.storm(seen))
+    found = found or _present(processors.more_calls(seen)) or _present(storage.slow_reads(seen))
+    slower = [statements.unexplained(suspect) for suspect in suspects if suspect.is_slower]
+    if not found and processors.uses_more(seen):
+        found = slower
+    return [*found, *(_effect(cause, found) for cause in _present(processors.shortage(seen)))] or slower
+
+
+def _effect(cause: Cause, others: Sequence[Cause]) -> Cause:
+    return replace(cause, follows=bool(others))
+
+
+def _present(*causes: Cause | None) -> list[Cause]:
+    return [cause for cause in causes if cause is not None]
+
+
+def _distinct(causes: Iterable[Cause]) -> list[Cause]:
+    """Keep the first cause of each title, with the sessions of all. One missing index can slow many statements."""
+    by_title: dict[str, Cause] = {}
+    for cause in causes:
+        first = by_title.get(cause.title)
+        by_title[cause.title] = replace(first, sessions=first.sessions + cause.sessions) if first else cause
+    return list(by_title.values())

@@ -1,0 +1,79 @@
+"""Clients that wait for a connection, get none, or open too many."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from pgdiagnosis.causes import Cause, Fix, Kind, set_field
+from pgdiagnosis.rules import processors
+from pgdiagnosis.rules.comparison import MATTERS, Comparison
+from pgdiagnosis.units import counted, duration, number
+
+STORM = 10
+"""New connections per second from which their cost matters."""
+CONNECT_SECONDS = 0.05
+"""Time that a client is assumed to lose on a new connection, for TLS, login and cold caches."""
+LONG_WAIT = 5
+"""Seconds in a pooler's queue that are never usual."""
+_USE_POOLER = set_field("enableConnectionPooler=true", "then connect to the Service whose name ends in -pooler")
+
+
+def exhausted(seen: Comparison) -> Cause | None:
+    """Report that no connection is left for ordinary roles."""
+    state, refused = seen.now.state, seen.now.counters.get("refused", 0)
+    if not state.connections or not (refused or state.connected >= state.connection_limit):
+        return None
+    largest = max(state.connections, key=lambda group: group.count)
+    application = largest.application or "an unnamed client"
+    timeout = "idle_session_timeout" if largest.state == "idle" else "idle_in_transaction_session_timeout"
+    end_idle = set_field(f"postgresql.parameters.{timeout}=10min", "ends such sessions in the future")
+    return Cause(
+        Kind.NO_CONNECTIONS,
+        f"no connections are left; {application} has the most",
+        f"{state.connected} of {state.connection_limit} connections are in use, "
+        f"{largest.count} by {largest.state} sessions of {application}.",
+        max(1.0, seen.now.per_second(refused)),
+        evidence=(f"{counted(refused, 'connection')} refused in {duration(seen.now.seconds)}",) if refused else (),
+        fixes=(_USE_POOLER, *([end_idle] if largest.state.startswith("idle") else [])),
+        objects=("max_connections",),
+        follows=largest.state == "active",
+    )
+
+
+def full_pool(seen: Comparison) -> Cause | None:
+    """Report clients that queue in PgBouncer."""
+    now, pool = seen.now, seen.now.state.pool
+    sessions = pool.waiting - (0 if pool.longest >= LONG_WAIT else 2 * seen.usual.rate("pool_waiting"))
+    if sessions < MATTERS:
+        return None
+    heaviest = max(now.statements.values(), key=now.weight, default=None)
+    idle = sum(group.count for group in now.state.connections if group.state.startswith("idle in"))
+    larger = set_field(
+        f"connectionPooler.maxDBConnections={now.state.connection_limit * 4 // 5}", "restarts the poolers"
+    )
+    return Cause(
+        Kind.POOL_FULL,
+        "clients wait for a connection of the pooler",
+        f"The pooler holds up {counted(pool.waiting, 'client')} for up to {duration(pool.longest)}, "
+        f"with {counted(pool.servers, 'server connection')} in use.",
+        sessions,
+        heaviest.text if heaviest and now.weight(heaviest) > idle else "",
+        (f"{counted(idle, 'session')} idle in a transaction",) if idle else (),
+        (Fix("", "shorten the transactions that keep the connections"), larger),
+        ("connectionPooler",),
+    )
+
+
+def storm(seen: Comparison) -> Cause | None:
+    """Report an application that connects far more often than usual."""
+    now, usually = (frame.per_second(sum(frame.connects.values())) for frame in (seen.now, seen.usual))
+    if not seen.has_baseline or now < max(STORM, 5 * usually):
+        return None
+    application = Counter(seen.now.connects).most_common(1)[0][0] or "an unnamed client"
+    return Cause(
+        Kind.CONNECTION_STORM,
+        f"{application} does not reuse its connections",
+        f"Clients open {number(now)} connections per second, usually {number(usually)}.",
+        (now - usually) * CONNECT_SECONDS + processors.queue(seen),
+        fixes=(_USE_POOLER,),
+    )
