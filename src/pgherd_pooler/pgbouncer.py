@@ -25,12 +25,14 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgherd_pooler import gate
+from pgherd_pooler import gate, metrics
+from pgherd_pooler.queue import QueueReporter
 
 PROGRAM = "/usr/sbin/pgbouncer"
 DIRECTORIES = ("/run/pgbouncer", "/tmp", "/dev/shm")
@@ -249,17 +251,37 @@ def start(environment: Mapping[str, str], files: Files) -> list[subprocess.Popen
     return started
 
 
+def consoles(environment: Mapping[str, str], files: Files) -> tuple[list[str], str]:
+    """Return the sockets of all processes, and their port."""
+    sockets = [files.socket(process) for process in range(1, processes(environment) + 1)]
+    return sockets, text(environment, "CONNECTION_POOLER_PORT", "5432")
+
+
+def listen_host(environment: Mapping[str, str]) -> str:
+    """Return the address for our own servers, or '' for all."""
+    return text(environment, "PGHERD_LISTEN_ADDRESS").strip("*")
+
+
+def start_reporting(environment: Mapping[str, str], files: Files) -> None:
+    """Serve metrics, and report waiting clients to the server."""
+    sockets, port = consoles(environment, files)
+    threading.Thread(target=QueueReporter(sockets, port, environment).run, name="queue", daemon=True).start()
+    gate_port = number(environment, "CONNECTION_POOLER_GATE_PORT", 0)
+    address = (listen_host(environment), gate_port + metrics.AFTER_GATE if gate_port else metrics.PORT)
+    try:
+        metrics.serve(sockets, port, address)
+    except OSError as error:
+        sys.stderr.write(f"pooler: cannot serve metrics: port {address[1]}: {error}\n")
+
+
 def open_gate(environment: Mapping[str, str], files: Files) -> None:
     """Start the gate if the pool mode allows pausing. Without it, a switchover disconnects clients."""
     password = environment.get("PGPASSWORD", "")
     if not password or pool_mode(environment) == "session":
         return
-    port = text(environment, "CONNECTION_POOLER_PORT", "5432")
-    sockets = [files.socket(process) for process in range(1, processes(environment) + 1)]
-    host = text(environment, "PGHERD_LISTEN_ADDRESS", "*")
-    address = ("" if host == "*" else host, number(environment, "CONNECTION_POOLER_GATE_PORT", gate.PORT))
+    address = (listen_host(environment), number(environment, "CONNECTION_POOLER_GATE_PORT", gate.PORT))
     try:
-        gate.serve(gate.Gate(sockets, port, environment), address, password)
+        gate.serve(gate.Gate(*consoles(environment, files), environment), address, password)
     except OSError as error:
         sys.stderr.write(f"pooler: cannot pause clients during a switchover: port {address[1]}: {error}\n")
 
@@ -328,4 +350,5 @@ def main(environment: Mapping[str, str]) -> int:
         return 0
     children = start(environment, files)
     open_gate(environment, files)
+    start_reporting(environment, files)
     return supervise(children, files, stop_delay)

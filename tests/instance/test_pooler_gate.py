@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import signal
-import subprocess
-import tempfile
 import threading
 import time
 import urllib.error
@@ -17,24 +14,15 @@ from pathlib import Path
 
 import psycopg
 import pytest
+from prometheus_client.parser import text_string_to_metric_families
 
 from instance.pods import free_address
-from localkube.node.sandbox import probe
-from pgbouncer_server import program
 from pgherd_pooler.gate import PORT, sign
 from pgherd_pooler.pgbouncer import whole_cpus
-from postgresql_server import SUPERUSER_PASSWORD, Server, binaries, free_port, running_server
+from pooler_pod import PASSWORD, SETUP, pooler_pod
+from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
 HOST = free_address()
-PASSWORD = "of the pooler"
-SETUP = (
-    f"CREATE ROLE pooler LOGIN PASSWORD '{PASSWORD}'",
-    "CREATE SCHEMA pooler",
-    "CREATE FUNCTION pooler.user_lookup(i_username text, OUT uname text, OUT phash text)"
-    " LANGUAGE sql SECURITY DEFINER AS 'SELECT usename::text, passwd FROM pg_shadow WHERE usename = $1'",
-    "GRANT USAGE ON SCHEMA pooler TO pooler",
-    "ALTER SYSTEM SET password_encryption = 'scram-sha-256'",
-)
 
 
 @pytest.fixture(scope="module")
@@ -44,7 +32,7 @@ def server() -> Iterator[Server]:
         with psycopg.connect(
             host=made.host, port=made.port, user="postgres", password=SUPERUSER_PASSWORD.reveal(), autocommit=True
         ) as connection:
-            for statement in SETUP:
+            for statement in (*SETUP, "ALTER SYSTEM SET password_encryption = 'scram-sha-256'"):
                 connection.execute(statement)
         assert address.port == made.port
         yield made
@@ -59,42 +47,14 @@ def pooler(pod: tuple[int, int]) -> int:
 @pytest.fixture(scope="module")
 def pod(server: Server) -> Iterator[tuple[int, int]]:
     """The pod's main process with two PgBouncers: its port and its pid."""
-    root, port = Path(tempfile.mkdtemp(prefix="pgherd-pooler-")), free_port(HOST)
-    sandbox = probe(binaries(18), namespaces=False)
-    users = root / "etc/pgbouncer/userlist.txt"
-    for folder in ("usr/sbin", "tmp", "etc/pgbouncer"):
-        (root / folder).mkdir(parents=True)
-    (root / "usr/sbin/pgbouncer").symlink_to(program())
-    users.write_text(f'"pooler" "{PASSWORD}"\n')
-    for path in (root, *root.rglob("*")):
-        if not path.is_symlink():
-            path.chmod(0o755)
-            os.chown(path, sandbox.uid, sandbox.gid)
-    environment = {
-        "PATH": f"{binaries(18) / 'bin'}:/usr/bin:/bin",
-        "PYTHONPATH": sandbox.pythonpath,
-        "PGHERD_POD_ROOT": str(root),
-        "PGHERD_LISTEN_ADDRESS": HOST,
-        "PGHOST": server.host,
-        "PGPORT": str(server.port),
-        "PGUSER": "pooler",
-        "PGPASSWORD": PASSWORD,
-        "CONNECTION_POOLER_PORT": str(port),
-        "CONNECTION_POOLER_PROCESSES": "2",
-    }
-    command = [*sandbox.become, sandbox.python, "-m", "pgherd_pooler"]
-    process = subprocess.Popen(command, env=environment, cwd="/")
-    try:
+    port = free_port(HOST)
+    with pooler_pod((HOST, port), (server.host, server.port), {"CONNECTION_POOLER_PROCESSES": "2"}) as process:
         deadline = time.monotonic() + 120
         while not _answers(port):
             assert process.poll() is None, "the pooler ended"
             assert time.monotonic() < deadline, "the pooler takes no clients"
             time.sleep(0.05)
         yield port, process.pid
-    finally:
-        process.terminate()
-        process.wait(60)
-        shutil.rmtree(root)
 
 
 def connect(port: int) -> psycopg.Connection:
@@ -148,6 +108,20 @@ def test_clients_wait_while_it_is_closed_and_none_is_refused(pooler: int) -> Non
             thread.join(60)
             assert answers == [(2,)]
         assert before.execute("SELECT 3").fetchone() == (3,), "a session outlives it"
+
+
+def test_metrics_add_up_all_processes(pooler: int) -> None:
+    with contextlib.ExitStack() as clients:
+        for _ in range(6):
+            clients.enter_context(connect(pooler)).execute("SELECT 1")
+        text = urllib.request.urlopen(f"http://{HOST}:8080/metrics", timeout=60).read().decode()
+    samples = [sample for family in text_string_to_metric_families(text) for sample in family.samples]
+    values = {
+        one.name: one.value for one in samples if one.labels in ({}, {"database": "postgres", "user": "postgres"})
+    }
+    assert values["pgbouncer_up"] == 1
+    assert values["pgbouncer_pools_client_active_connections"] >= 6
+    assert values["pgbouncer_config_max_client_connections"] == 10000
 
 
 def test_it_opens_by_itself(pooler: int) -> None:

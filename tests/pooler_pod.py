@@ -1,0 +1,61 @@
+"""The main process of a pooler pod, with real PgBouncers, in front of any server."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+from localkube.node.sandbox import probe
+from pgbouncer_server import program
+from postgresql_server import binaries
+
+PASSWORD = "of the pooler"
+SETUP = (
+    f"CREATE ROLE pooler LOGIN PASSWORD '{PASSWORD}'",
+    "CREATE SCHEMA pooler",
+    "CREATE FUNCTION pooler.user_lookup(i_username text, OUT uname text, OUT phash text)"
+    " LANGUAGE sql SECURITY DEFINER AS 'SELECT usename::text, passwd FROM pg_shadow WHERE usename = $1'",
+    "GRANT USAGE ON SCHEMA pooler TO pooler",
+)
+"""Statements that prepare the server."""
+
+
+@contextmanager
+def pooler_pod(
+    address: tuple[str, int], server: tuple[str, int], more: Mapping[str, str]
+) -> Iterator[subprocess.Popen]:
+    """Start the process with ``more`` variables. It may not accept clients yet."""
+    root = Path(tempfile.mkdtemp(prefix="pgherd-pooler-"))
+    sandbox = probe(binaries(18), namespaces=False)
+    for folder in ("usr/sbin", "tmp", "etc/pgbouncer"):
+        (root / folder).mkdir(parents=True)
+    (root / "usr/sbin/pgbouncer").symlink_to(program())
+    (root / "etc/pgbouncer/userlist.txt").write_text(f'"pooler" "{PASSWORD}"\n')
+    for path in (root, *root.rglob("*")):
+        if not path.is_symlink():
+            path.chmod(0o755)
+            os.chown(path, sandbox.uid, sandbox.gid)
+    environment = {
+        "PATH": f"{binaries(18) / 'bin'}:/usr/bin:/bin",
+        "PYTHONPATH": sandbox.pythonpath,
+        "PGHERD_POD_ROOT": str(root),
+        "PGHERD_LISTEN_ADDRESS": address[0],
+        "PGHOST": server[0],
+        "PGPORT": str(server[1]),
+        "PGUSER": "pooler",
+        "PGPASSWORD": PASSWORD,
+        "CONNECTION_POOLER_PORT": str(address[1]),
+        **more,
+    }
+    process = subprocess.Popen([*sandbox.become, sandbox.python, "-m", "pgherd_pooler"], env=environment, cwd="/")
+    try:
+        yield process
+    finally:
+        process.terminate()
+        process.wait(60)
+        shutil.rmtree(root)
