@@ -19,6 +19,7 @@ DESIRED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
         "psycopg": ("binary",),
         "pyyaml": (),
         "cronsim": (),
+        "msgspec": (),
         # The project's extra "archive".
         "backports-zstd": (),
         "brotli": (),

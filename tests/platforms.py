@@ -176,9 +176,12 @@ class Platform(ABC):
         """Containers of this pod that end are not started again while the block runs."""
 
     def lasting_pids(self, pod: str) -> dict[int, str]:
-        """Those that live as long as the pod does: supervisor, Patroni and postmaster, but no worker."""
+        """Those that live as long as the pod does: supervisor, Patroni and postmaster.
+
+        Workers come and go, and the sampler starts later than the pod.
+        """
         lasting = ("pgherd_instance", "pgherd_pooler", "/patroni", "patroni.", " -D ")
-        found = self.pids(pod)
+        found = {pid: line for pid, line in self.pids(pod).items() if "pgherd_instance sampler" not in line}
         return {pid: line for pid, line in found.items() if any(word in line for word in lasting)}
 
     def kill_pod(self, pod: str) -> None:

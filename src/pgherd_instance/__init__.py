@@ -8,6 +8,7 @@ configuration, and supervises Patroni. The contract is the only link to the oper
 * ``patroni`` runs Patroni with our patches.
 * ``data`` fills the data directory of a replica or a clone.
 * ``bootstrap`` and ``server`` work on the running PostgreSQL server.
+* ``sampler`` records the server's load, forwards its log and serves its metrics.
 * ``archive`` takes and verifies base backups. ``dumps`` takes and restores logical backups.
 * ``upgrade`` and ``logical_upgrade`` change the major version. ``upgrade`` also restores in place.
 

@@ -36,6 +36,8 @@ COMMANDS = {
     "postgres-log": "pgherd_instance.server.postgres_log:main",
     "read-archive": "pgherd_instance.archive.read_archive:main",
     "logical-backup": "pgherd_instance.dumps.logical_backup:main",
+    "sampler": "pgherd_instance.sampler.main:main",
+    "slow": "pgherd_instance.sampler.slow:main",
 }
 FATAL_COMMANDS = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
 """If one of these commands fails, there is no data to start with and the container exits."""

@@ -35,7 +35,7 @@ from typing import Protocol
 from pgherd_instance import signals
 from pgherd_instance.main import reexec, termination_log, volume_lock, watchdog
 from pgherd_instance.main.backup_timer import BackupTimer
-from pgherd_instance.main.helpers import Archiver, UpgradeHelper
+from pgherd_instance.main.helpers import Archiver, Sampler, UpgradeHelper
 from pgherd_instance.server import postmaster
 from pgherd_instance.signals import STOP, bound_to_this
 
@@ -83,7 +83,7 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     versions = _versions(certificates)
     environment = {**os.environ, watchdog.VARIABLE: str(deadline.file)}
     patroni = subprocess.Popen(command, preexec_fn=child, env=environment, pass_fds=[deadline.file])
-    helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child))
+    helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child), Sampler(child))
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
     patroni.returncode = status
     _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)

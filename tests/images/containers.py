@@ -75,7 +75,10 @@ def outdated(root: Path, name: str) -> str:
     image = name.partition("-")[0]
     pooler = (ROOT / "src/pgherd_pooler").glob("*.py") if image == "pooler" else ()
     pairs = {file: root / "usr/lib/pgherd/pgherd_pooler" / file.name for file in pooler}
-    for package in {"postgres": ("pgherd_instance", "pgarchive"), "operator": ("pgherd",)}.get(image, ()):
+    for package in {
+        "postgres": ("pgherd_instance", "pgarchive", "pgdiagnosis"),
+        "operator": ("pgherd", "pgdiagnosis"),
+    }.get(image, ()):
         source = ROOT / "src" / package
         there = root / "opt/pgherd/lib/python3.13/site-packages" / package
         files = (file for kind in ("*.py", "*.sql") for file in source.rglob(kind))

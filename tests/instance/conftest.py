@@ -29,3 +29,9 @@ def api(request: pytest.FixtureRequest) -> Iterator[api_server.ApiServer]:
 def pods(api: api_server.ApiServer) -> Iterator[Pods]:
     with running(api) as pods:
         yield pods
+
+
+@pytest.fixture
+def with_sampler(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run the sampler in this test's pods. Other pods omit it, because each start costs 0.4 s of CPU."""
+    monkeypatch.setenv("PGHERD_SAMPLER", "true")

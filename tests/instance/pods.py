@@ -96,6 +96,7 @@ class Pod:
             "HOME": str(self.root / "home/postgres"),
             "PGHERD_POD_ROOT": str(self.root),
             "PGHERD_LISTEN_ADDRESS": self.address,
+            "PGHERD_SAMPLER": os.environ.get("PGHERD_SAMPLER", "false"),
             **self.variables,
         }
 

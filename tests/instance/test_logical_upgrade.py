@@ -39,7 +39,7 @@ from pgherd_instance.upgrade.lock import COPY
 from pgherd_instance.upgrade.place import Place
 from postgresql_server import binaries
 
-pytestmark = [pytest.mark.cluster]
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
 CONFIGURATION = {
     "postgresql": {},

@@ -14,7 +14,7 @@ from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.choose import all_windows
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 
-pytestmark = [pytest.mark.cluster]
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
 MAJOR = 18
 RETURNS = {"after:link", "before:linked"}

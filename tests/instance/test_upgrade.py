@@ -22,7 +22,7 @@ from localkube.node.sandbox import Sandbox
 from pgherd_instance.upgrade import finish
 from postgresql_server import binaries
 
-pytestmark = [pytest.mark.cluster]
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
 SOURCE, TARGET = 15, 18
 everything = pytest.mark.skipif(os.environ.get("PGHERD_UPGRADE") != "all", reason="make test-upgrade runs it")

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from pgherd_instance.main.backup_timer import VARIABLE
+from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.upgrade import lock
 
 SOCKET = "PGHERD_ARCHIVER_SOCKET"
@@ -88,3 +89,28 @@ class UpgradeHelper:
             return "follow-upgrade"
         published = (self._directory / lock.PUBLISHED).exists()
         return "forget-upgrade" if published and not lock.is_held(self._directory) else ""
+
+
+SAMPLER_DELAY = 15.0
+"""Seconds before the sampler's first start, and between two starts. A starting pod needs its CPU for recovery."""
+
+
+class Sampler:
+    """Runs :mod:`pgherd_instance.sampler` and restarts it if it dies. ``begin`` is the child's ``preexec_fn``."""
+
+    def __init__(self, begin: Callable[[], None]) -> None:
+        self._begin = begin
+        self._process: subprocess.Popen[bytes] | None = None
+        self._started = time.monotonic()
+
+    def tick(self) -> None:
+        """Start the sampler unless it is running or turned off. Call this every few seconds."""
+        runs = self._process is not None and self._process.poll() is None
+        if runs or time.monotonic() < self._started + SAMPLER_DELAY or not is_enabled("SAMPLER"):
+            return
+        self._started = time.monotonic()
+        # A failed fork must not stop the supervisor, and PostgreSQL with it.
+        with contextlib.suppress(OSError):
+            self._process = subprocess.Popen(
+                [sys.executable, "-m", "pgherd_instance", "sampler"], preexec_fn=self._begin
+            )

@@ -208,6 +208,8 @@ def write_user_programs(environment: Environment, bin_dir: str) -> None:
     request = shlex.join([sys.executable, "-m", "pgherd_instance", "request-backup"])
     settings = {connection.PATRONI_YML: str(paths.patroni_yml)}
     _program(paths.user_programs / "request-backup", f'exec {request} "$@"', settings)
+    slow = shlex.join([sys.executable, "-m", "pgherd_instance", "slow"])
+    _program(paths.user_programs / "pgherd-slow", f'exec {slow} "$@"', settings)
     log = shlex.join([sys.executable, "-m", "pgherd_instance", "postgres-log"])
     _program(paths.user_programs / "postgres-log", f'exec {log} "$@"')
     libpq = {

@@ -11,6 +11,7 @@
 * ``missed_settings``: settings that change during startup are applied afterwards.
 * ``reinitialize``: a member that cannot follow the leader (``divergence``, ``missing_wal``) is reinitialized.
 * ``replayed_settings``: a replica starts with the limits that old WAL requires.
+* ``slowness``: members publish their current incident.
 * ``startup_time``: Patroni and PostgreSQL start faster.
 * ``termination``: SIGTERM cannot cause a deadlock.
 * ``upgrades``: support for major upgrades.

@@ -21,6 +21,7 @@ CHANGES = (
     "upgrades",
     "reinitialize",
     "replayed_settings",
+    "slowness",
     "termination",
     "wal_summaries",
 )

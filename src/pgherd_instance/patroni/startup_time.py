@@ -18,6 +18,10 @@ from multiprocessing.connection import Connection
 
 logger = logging.getLogger(__name__)
 
+OOM_SCORE = "/proc/self/oom_score_adj"
+OOM_MARGIN = 200
+"""Added to the score of the postmaster's children. The maximum would make them the first victims of the whole node."""
+
 
 def install() -> None:
     """Patch Patroni. Call this before importing any of its modules."""
@@ -46,10 +50,23 @@ def start_postmaster(
     os.setsid()
     try:
         stderr = None if complaints is None else complaints.fileno()
-        postmaster = subprocess.Popen(command, env=environment, stderr=stderr)
+        postmaster = subprocess.Popen(command, env={**_sessions_die_first(), **environment}, stderr=stderr)
     except Exception:  # without an answer, Patroni would wait forever
         logger.exception("cannot start %s", command[0])
         answer.send(None)
     else:
         answer.send(postmaster.pid)
     answer.close()
+
+
+def _sessions_die_first() -> dict[str, str]:
+    """Return the variables by which the kernel's OOM killer prefers a session to the postmaster and Patroni.
+
+    A process may raise its score but not lower it (PostgreSQL documentation, "Linux Memory Overcommit").
+    """
+    try:
+        with open(OOM_SCORE) as file:
+            own = int(file.read())
+    except OSError:
+        return {}
+    return {"PG_OOM_ADJUST_FILE": OOM_SCORE, "PG_OOM_ADJUST_VALUE": str(min(1000, own + OOM_MARGIN))}

@@ -15,11 +15,16 @@ PATRONI_YML = "PGHERD_PATRONI_YML"
 KINDS = ("superuser", "replication")
 
 
-def patroni() -> Mapping[str, Any]:
-    """Return the content of patroni.yml."""
+def patroni_file() -> Path:
+    """Return the path of patroni.yml."""
     # A command run with `kubectl exec` has the pod's environment, which lacks the variable.
     usual = f"{os.environ.get('PGHERD_POD_ROOT', '')}{os.environ.get('RW_DIR', '/run')}/postgres.yml"
-    content: Mapping[str, Any] = yaml.safe_load(Path(os.environ.get(PATRONI_YML, usual)).read_text())
+    return Path(os.environ.get(PATRONI_YML, usual))
+
+
+def patroni() -> Mapping[str, Any]:
+    """Return the content of patroni.yml."""
+    content: Mapping[str, Any] = yaml.safe_load(patroni_file().read_text())
     return content
 
 

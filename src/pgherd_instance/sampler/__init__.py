@@ -1,0 +1,12 @@
+"""The sampler: a process next to PostgreSQL that records its load, forwards its log and serves its metrics.
+
+It must never delay or endanger the database:
+
+* It keeps one connection, to the database ``postgres``, and never takes the last free one (``server``).
+* It connects only while the postmaster is ready, and disconnects when a shutdown begins.
+* Its statements time out, and run outside transactions.
+* It uses a bounded part of the volume, outside the data directory, and none while space is low (``store``).
+* PostgreSQL never waits for it. If it dies, the supervisor starts it again.
+
+``main`` is the program, and ``recorder`` its loop. ``slow`` answers ``pgherd slow`` from the files.
+"""

@@ -1,0 +1,53 @@
+"""The sampler's switches and directories, and the tag that it publishes.
+
+Patroni and the supervisor import this module, so it imports little.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from pathlib import Path
+from typing import Any
+
+TAG = "slow"
+TAG_FILE = "tag.json"
+STALE = 120.0
+"""Seconds after which the tag of a dead sampler is withdrawn."""
+
+
+def is_enabled(feature: str) -> bool:
+    """True unless the variable ``PGHERD_<feature>`` turns the feature off."""
+    return os.environ.get(f"PGHERD_{feature}", "").lower() not in ("false", "off", "no", "0")
+
+
+def lasting_directory(data: Path) -> Path:
+    """Return the directory on the volume. Base backups, pg_rewind and upgrades touch only the data directory."""
+    return data.with_name("insight")
+
+
+def recent_directory(patroni_yml: Path) -> Path:
+    """Return the directory in ``/run``, which is writable even if the volume is full."""
+    return patroni_yml.with_name("insight")
+
+
+def replace(file: Path, content: bytes) -> None:
+    """Write a file so that readers see its old or its new content."""
+    file.parent.mkdir(mode=0o700, exist_ok=True)
+    unfinished = file.with_name(f".{file.name}.new")
+    unfinished.write_bytes(content)
+    unfinished.replace(file)
+
+
+def read_tag(directory: Path, *, since: float) -> dict[str, Any]:
+    """Return Patroni's tag ``slow``, which is empty without a working sampler.
+
+    ``sessions`` is 0, or the number held up in an incident, which also has a ``cause``, a ``title`` and the time
+    ``since``. A pod that started at ``since`` is not slow yet. So the tag does not change when the sampler starts.
+    """
+    with contextlib.suppress(OSError, ValueError):
+        if (directory / TAG_FILE).stat().st_mtime > max(since, time.time() - STALE):
+            return dict(json.loads((directory / TAG_FILE).read_bytes()))
+    return {"sessions": 0} if time.time() - since < STALE else {}

@@ -1,0 +1,130 @@
+"""Follows PostgreSQL's CSV log, and converts its records to the keys of PostgreSQL's ``jsonlog``.
+
+The position is kept in a file, so a restart neither loses nor repeats records.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import csv
+import io
+import re
+from pathlib import Path
+
+from pgherd_instance.sampler import files
+
+PIECE = 1 << 20
+"""Bytes read at once. This bounds the sampler's CPU time while the log is flooded."""
+BACKLOG = 16 * PIECE
+"""If more bytes than this are unread, they are skipped."""
+COLUMNS = (
+    "timestamp", "user", "dbname", "pid", "remote_host", "session_id", "line_num", "ps", "session_start", "vxid",
+    "txid", "error_severity", "state_code", "message", "detail", "hint", "internal_query", "internal_position",
+    "context", "statement", "cursor_position", "location", "application_name", "backend_type", "leader_pid", "query_id",
+)  # fmt: skip
+"""PostgreSQL 12 lacks the last three, and 13 the last two."""
+_NUMBERS = frozenset({"pid", "line_num", "txid", "internal_position", "cursor_position", "leader_pid", "query_id"})
+_RECORD_START = re.compile(rb"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} [^\s,]+,", re.MULTILINE)
+
+Record = dict[str, str | int]
+
+
+class LogFile:
+    """Reads the CSV files in ``directory``, in the order in which they were written. ``position`` is the state file."""
+
+    def __init__(self, directory: Path, position: Path) -> None:
+        csv.field_size_limit(PIECE)
+        self._directory, self._position = directory, position
+        self._name, self._offset = "", 0
+        self._unfinished: int | None = None
+        self.skipped = 0
+        """Bytes that were not read. The caller resets this."""
+        with contextlib.suppress(OSError, ValueError):
+            offset, name = position.read_text().split(" ", 1)
+            self._name, self._offset = name, int(offset)
+        self._saved = self._name, self._offset
+
+    def read(self) -> list[Record]:
+        """Return the complete records that were written since the last call."""
+        try:
+            offset = self._offset
+            piece = self._piece()
+            if self._offset == offset and self._advance():
+                piece = self._piece()
+        except OSError:
+            return []
+        rows = csv.reader(io.StringIO(piece.decode(errors="replace").replace("\0", ""), newline=""))
+        records = []
+        with contextlib.suppress(csv.Error):
+            records += [_record(row) for row in rows if len(row) > COLUMNS.index("application_name")]
+        return records
+
+    def save(self) -> None:
+        """Store the position. Call this after the records have been handled."""
+        if self._saved != (self._name, self._offset):
+            self._saved = self._name, self._offset
+            with contextlib.suppress(OSError):
+                files.replace(self._position, f"{self._offset} {self._name}".encode())
+
+    def _piece(self) -> bytes:
+        file = self._directory / self._name
+        if not file.is_file() or (size := file.stat().st_size) == self._offset:
+            return b""
+        if size < self._offset:
+            self._offset = 0
+        if size - self._offset > BACKLOG:
+            self._skip(size - PIECE - self._offset)
+        with file.open("rb") as stream:
+            stream.seek(self._offset)
+            data = stream.read(PIECE)
+        first = _RECORD_START.search(data)
+        start = first.start() if first else len(data)
+        end = _end_of_records(data, start)
+        if end == 0 and self._unfinished == self._offset:
+            # The record is still incomplete, so a crash has cut it short, or it is longer than a piece.
+            following = _RECORD_START.search(data, 1)
+            start = end = following.start() if following else len(data) * (len(data) == PIECE)
+        self._unfinished = None if end else self._offset
+        self._skip(start)
+        self._offset += end - start
+        return data[start:end]
+
+    def _skip(self, count: int) -> None:
+        self._offset += count
+        self.skipped += count
+
+    def _advance(self) -> bool:
+        """Go to the next file, or to the newest one on the first start. Return False if there is none."""
+        written = {file.name: file.stat() for file in self._directory.glob("*.csv")}
+        names = sorted(written, key=lambda name: written[name].st_mtime_ns)
+        if not names or names[-1] == self._name:
+            return False
+        if self._name in names:
+            self._name, self._offset = names[names.index(self._name) + 1], 0
+        else:
+            size = written[names[-1]].st_size
+            self._name, self._offset = names[-1], size if size > PIECE else 0
+        return True
+
+
+def _end_of_records(data: bytes, start: int) -> int:
+    """Return the position after the last line break that is outside quotes."""
+    end, quotes = len(data), data.count(b'"', start)
+    while (line_break := data.rfind(b"\n", start, end)) >= 0:
+        quotes -= data.count(b'"', line_break, end)
+        if quotes % 2 == 0:
+            return line_break + 1
+        end = line_break
+    return start
+
+
+def _record(row: list[str]) -> Record:
+    record: Record = {
+        name: int(value) if name in _NUMBERS and value.removeprefix("-").isdecimal() else value
+        for name, value in zip(COLUMNS, row, strict=False)
+        if value and (name, value) != ("state_code", "00000")
+    }
+    host, _, port = str(record.get("remote_host", "")).rpartition(":")
+    if port.isdecimal():
+        record |= {"remote_host": host, "remote_port": int(port)}
+    return record

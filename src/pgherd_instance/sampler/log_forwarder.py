@@ -1,0 +1,125 @@
+"""Writes PostgreSQL's log to standard output as JSON, and extracts the events that a diagnosis needs.
+
+PostgreSQL never writes to the pipe itself. If the container runtime stops reading, only this thread waits.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+import time
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from textwrap import shorten
+from typing import BinaryIO, NoReturn
+
+import msgspec
+
+from pgdiagnosis.causes import Change
+from pgdiagnosis.scrubbing import scrub
+from pgdiagnosis.sql_text import normalized
+from pgherd_instance.sampler.log_file import LogFile, Record
+
+INTERVAL = 1.0
+MOST_LINES = 500
+"""Lines per interval. Beyond that, only warnings, errors and slow statements are forwarded."""
+LONGEST_FIELD = 16_000
+MOST_CHANGES = 10
+_TEXTS = ("message", "detail", "hint", "internal_query", "context", "statement")
+_IMPORTANT = ("WARNING", "ERROR", "FATAL", "PANIC")
+_TOO_MANY_CONNECTIONS = "53300"
+_LOGIN = re.compile(r"connection authorized: user=\S+ database=\S+(?: application_name=(.*?)(?: SSL enabled.*)?$)?")
+_STATEMENT = re.compile(r"(?:statement|execute [^:]*): (.*)", re.DOTALL)
+_DDL = re.compile(r"(?:CREATE|ALTER|DROP) (?:UNIQUE )?(?:INDEX|TABLE|STATISTICS|TRIGGER|VIEW)\b", re.IGNORECASE)
+_KILLED = re.compile(r".* \(PID (\d+)\) was terminated by signal 9\b")
+
+
+@dataclass
+class Events:
+    """What the log has told since the last frame. ``killed`` are the PIDs that got SIGKILL."""
+
+    changes: list[Change] = field(default_factory=list)
+    connects: Counter[str] = field(default_factory=Counter)
+    refused: int = 0
+    killed: list[int] = field(default_factory=list)
+
+    def note(self, record: Record) -> None:
+        message = str(record.get("message", ""))
+        if record.get("state_code") == _TOO_MANY_CONNECTIONS and " for " not in message.replace("reserved for", ""):
+            # The same code reports the limit "for role" or "for database".
+            self.refused += 1
+        elif login := _LOGIN.match(message):
+            self.connects[login[1] or str(record.get("user", ""))] += 1
+        elif killed := _KILLED.match(message):
+            self.killed.append(int(killed[1]))
+        elif (statement := _STATEMENT.match(message)) and len(self.changes) < MOST_CHANGES:
+            self._note_statement(statement[1], record)
+
+    def _note_statement(self, statement: str, record: Record) -> None:
+        text = normalized(statement[:LONGEST_FIELD], keep_numbers=True)
+        is_bootstrap = record.get("remote_host") == "[local]" and "application_name" not in record
+        if not is_bootstrap and (ddl := _DDL.search(text[:100])):
+            names = (("role", "user"), ("application", "application_name"), ("from", "remote_host"))
+            by = ", ".join(f"{word} {record[key]}" for word, key in names if key in record)
+            self.changes.append(Change(_time(record), ddl[0].upper(), shorten(text, 200, placeholder=" …"), by))
+
+
+class LogForwarder:
+    """Forwards to ``output``, or only collects events if that is None."""
+
+    def __init__(self, log: LogFile, output: BinaryIO | None) -> None:
+        self._log, self._output = log, output
+        self._events, self._lock = Events(), threading.Lock()
+
+    def run(self) -> NoReturn:
+        while True:
+            self.forward()
+            time.sleep(INTERVAL)
+
+    def forward(self) -> None:
+        """Handle the new records."""
+        records = self._log.read()
+        with self._lock:
+            for record in records:
+                self._events.note(record)
+        if self._output is not None and (records or self._log.skipped):
+            self._output.write(b"".join(map(_line, self._limited(records))))
+            self._output.flush()
+        self._log.save()
+
+    def take_events(self) -> Events:
+        """Return the events since the last call."""
+        with self._lock:
+            events, self._events = self._events, Events()
+        return events
+
+    def _limited(self, records: Sequence[Record]) -> list[Record]:
+        kept = list(records) if len(records) <= MOST_LINES else list(filter(_is_important, records))[:MOST_LINES]
+        omitted = [f"{len(records) - len(kept)} records"] if len(kept) < len(records) else []
+        omitted += [f"{self._log.skipped} bytes"] if self._log.skipped else []
+        self._log.skipped = 0
+        if omitted:
+            now = f"{datetime.now(UTC):%Y-%m-%d %H:%M:%S.%f}"[:-3]
+            message = f"{' and '.join(omitted)} were not forwarded, and are only in the files in pg_log"
+            kept.append({"timestamp": f"{now} UTC", "error_severity": "WARNING", "message": message})
+        return kept
+
+
+def _is_important(record: Record) -> bool:
+    return record.get("error_severity") in _IMPORTANT or str(record.get("message")).startswith("duration: ")
+
+
+def _line(record: Record) -> bytes:
+    texts = {name: scrub(str(record[name])[:LONGEST_FIELD]) for name in _TEXTS if name in record}
+    return msgspec.json.encode(record | texts) + b"\n"
+
+
+def _time(record: Record) -> float:
+    """Return the record's time, or the present if ``log_timezone`` is an abbreviation other than UTC."""
+    clock, _, zone = str(record["timestamp"]).rpartition(" ")
+    try:
+        return datetime.fromisoformat(clock + ("Z" if zone in ("UTC", "GMT") else zone)).timestamp()
+    except ValueError:
+        return time.time()

@@ -1,0 +1,84 @@
+"""``python -m pgherd_instance sampler``: starts the sampler's threads, and then samples once a second."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NoReturn
+
+from pgherd_instance.sampler import files, metrics
+from pgherd_instance.sampler.history import History
+from pgherd_instance.sampler.host import ControlGroup
+from pgherd_instance.sampler.listener import listen
+from pgherd_instance.sampler.log_file import LogFile
+from pgherd_instance.sampler.log_forwarder import LogForwarder
+from pgherd_instance.sampler.memory_guard import MemoryGuard
+from pgherd_instance.sampler.recorder import Recorder
+from pgherd_instance.sampler.slow import own_store
+from pgherd_instance.server import connection
+
+logger = logging.getLogger(__name__)
+
+METRICS_PORT = 8080
+"""Every database pod declares this port, and the network policy opens it."""
+FRAME_SECONDS = 10.0
+
+
+def main(_: Sequence[str]) -> NoReturn:
+    """Run until the supervisor ends this process."""
+    patroni, data, store = connection.patroni(), connection.data(), own_store()
+    group = ControlGroup(None if os.environ.get("PGHERD_POD_ROOT") else Path("/sys/fs/cgroup"))
+    recorder = Recorder(data, connection.local(), group, History(store, time.time()))
+    log = LogFile(data / patroni["postgresql"]["parameters"]["log_directory"], store.lasting / "log-position")
+    forwarder = LogForwarder(log, sys.stdout.buffer if files.is_enabled("LOG_TO_STDOUT") else None)
+    _start(forwarder.run)
+    _serve_metrics(patroni, recorder)
+    if files.is_enabled("MEMORY_GUARD") and group.root:
+        _start(MemoryGuard(data, group, lambda: recorder.active, recorder.changes.append).run)
+    record(recorder, forwarder)
+
+
+def record(recorder: Recorder, forwarder: LogForwarder) -> NoReturn:
+    """Sample once a second. The first frame ends at once, so that there are metrics and counters to start from."""
+    frame_ends = time.monotonic()
+    while True:
+        began = time.monotonic()
+        recorder.sample()
+        if began >= frame_ends - 0.5:
+            frame_ends = began + FRAME_SECONDS
+            recorder.finish_frame(forwarder.take_events())
+        time.sleep(max(0.1, began + 1 - time.monotonic()))
+
+
+def _serve_metrics(patroni: Mapping[str, Any], recorder: Recorder) -> None:
+    # bg_mon has the same port, and must not find it taken when PostgreSQL restarts.
+    taken = "bg_mon" in patroni["postgresql"]["parameters"].get("shared_preload_libraries", "")
+    port = os.environ.get("PGHERD_METRICS_PORT", "" if taken else str(METRICS_PORT))
+    host = patroni["restapi"]["listen"].rpartition(":")[0].strip("[]")
+    if not port:
+        logger.warning("serving no metrics: bg_mon uses port %d. Set PGHERD_METRICS_PORT to another", METRICS_PORT)
+    elif files.is_enabled("METRICS_PORT"):
+        try:
+            server = listen(host, int(port), lambda: metrics.exposition(recorder.snapshot))
+        except (OSError, ValueError, OverflowError) as error:
+            logger.warning("serving no metrics at port %s: %s. Set PGHERD_METRICS_PORT to another", port, error)
+        else:
+            _start(lambda: server.serve_forever(poll_interval=3600))
+
+
+def _start(work: Callable[[], object]) -> None:
+    """Run in a thread. If it fails, the process exits, so that the supervisor starts all threads again."""
+
+    def run() -> None:
+        try:
+            work()
+        except Exception:
+            logger.exception("the sampler failed and will be restarted")
+            os._exit(1)
+
+    threading.Thread(target=run, daemon=True).start()

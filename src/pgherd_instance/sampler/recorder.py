@@ -1,0 +1,155 @@
+"""Fills frames: sessions each second, and everything else when a frame ends."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections import deque
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from pgdiagnosis import queries
+from pgdiagnosis.causes import Change
+from pgdiagnosis.charging import charge, statement_key
+from pgdiagnosis.diagnosis import diagnose
+from pgdiagnosis.frames import KEPT_STATEMENTS, Frame, State, add
+from pgdiagnosis.rules import memory
+from pgdiagnosis.rules.comparison import Comparison
+from pgdiagnosis.rules.statements import suspects
+from pgdiagnosis.sessions import Session, Wait
+from pgherd_instance.sampler import metrics, settings
+from pgherd_instance.sampler.examination import Examiner, Subject
+from pgherd_instance.sampler.history import History
+from pgherd_instance.sampler.host import ControlGroup, ProcessorTimes
+from pgherd_instance.sampler.log_forwarder import Events
+from pgherd_instance.sampler.server import Connection, Unavailable
+from pgherd_instance.sampler.settings import Setting
+from pgherd_instance.sampler.statements import Statement, Statements
+
+SIZES_INTERVAL = 300.0
+"""Seconds between two readings of the databases' sizes, which visit every file."""
+SPARE_CONNECTIONS = 5
+"""Free connections that an examination leaves to clients."""
+TRUNCATED = 1000
+"""Length from which pg_stat_activity may have cut a statement."""
+
+
+class Recorder:
+    """Records the server of the data directory ``data``. ``login`` has the superuser's libpq keywords.
+
+    Other threads read ``snapshot`` and ``active``, and append to ``changes``.
+    """
+
+    def __init__(self, data: Path, login: Mapping[str, str], group: ControlGroup, history: History) -> None:
+        self._group, self._history = group, history
+        self._server = Connection(data, login)
+        self._statements, self._examiner = Statements(self._server), Examiner(self._server, login)
+        self._processors = ProcessorTimes()
+        self._frame, self._began = Frame(0), time.monotonic()
+        self._seen: dict[int, Session] = {}
+        self._totals: dict[str, float] = {}
+        self._settings: dict[str, Setting] = {}
+        self._sizes: dict[str, int] = {}
+        self._configured, self._sized = 0.0, -SIZES_INTERVAL
+        self._kills = group.memory_kills()
+        self.snapshot: metrics.Snapshot | None = None
+        self.active: Sequence[Session] = ()
+        self.changes: deque[Change] = deque()
+
+    def sample(self) -> None:
+        """Charge the sessions of this second."""
+        with contextlib.suppress(Unavailable):
+            if self._server.is_open():
+                self.active = self._server.read(queries.SESSIONS, list[Session])
+                charge(self._frame, self.active)
+                self._seen |= {session.pid: session for session in self.active}
+
+    def finish_frame(self, events: Events) -> Frame:
+        """Complete, diagnose and store the frame, and start the next one."""
+        frame, self._frame = self._frame, Frame(0)
+        began, self._began = self._began, time.monotonic()
+        frame.end, frame.seconds = round(time.time(), 2), round(self._began - began, 2)
+        self._add_events(frame, events)
+        try:
+            self._add_server(frame)
+        except Unavailable:
+            # The next increase would cover more than one frame.
+            self._totals, self._processors, self._statements = {}, ProcessorTimes(), Statements(self._server)
+            self.snapshot, frame.partial = None, True
+            last = self._history.last.state if self._history.last else State()
+            frame.state = State(last.primary, last.started, locks=frame.state.locks, work_mem=last.work_mem)
+        state = frame.state
+        state.cpus, state.cpu_limit = len(os.sched_getaffinity(0)), self._group.cpu_limit()
+        state.memory_limit = self._group.memory_limit()
+        frame.causes = diagnose(frame, self._history.usual(frame), self._history.changes(frame))
+        self._history.add(frame)
+        self._seen = {session.pid: session for session in self.active}
+        return frame
+
+    def close(self) -> None:
+        self._server.close()
+
+    def _add_events(self, frame: Frame, events: Events) -> None:
+        frame.changes += events.changes
+        frame.changes += [self.changes.popleft() for _ in range(len(self.changes))]
+        frame.connects, frame.counters["refused"] = dict(events.connects), events.refused
+        if events.killed and (kills := self._group.memory_kills()) > self._kills:
+            self._kills = kills
+            frame.changes += [memory.killed(frame.end, self._seen.get(pid, Session(pid))) for pid in events.killed]
+
+    def _add_server(self, frame: Frame) -> None:
+        server = self._server.read(queries.SERVER, queries.Server)
+        statistics = self._server.read(metrics.query(self._server.major), metrics.Statistics)
+        frame.state = server.state(frame.state.locks)
+        frame.counters["pool_waiting"] = frame.state.pool.waiting * frame.seconds
+        self._add_changes(frame, server)
+        totals = {"writes": server.writes, "wal": server.wal, "checkpoints": statistics.bgwriter["checkpoints_req"]}
+        previous, self._totals = self._totals, totals | self._group.throttling()
+        frame.partial = not previous
+        add(frame.counters, {name: max(0, self._totals[name] - total) for name, total in previous.items()})
+        add(frame.counters, self._processors.increase(pid for pid, _, _ in server.clients))
+        # A failure of these must not hide locks and waits.
+        with contextlib.suppress(Unavailable):
+            self._add_plans(frame, self._statements.add_to(frame))
+        if time.monotonic() > self._sized + SIZES_INTERVAL:
+            self._sized = time.monotonic()
+            with contextlib.suppress(Unavailable):
+                self._sizes = self._server.read(metrics.SIZES, dict[str, int])
+        waits = {wait.value: frame.waiting(wait) for wait in Wait}
+        heaviest = list(self._statements.heaviest())
+        self.snapshot = metrics.Snapshot(
+            frame.end, server.started, statistics, self._settings, self._sizes, heaviest, waits
+        )
+
+    def _add_changes(self, frame: Frame, server: queries.Server) -> None:
+        last = self._history.last.state if self._history.last else None
+        if last and last.started and last.started != server.started:
+            frame.changes.append(Change(server.started, "start", "PostgreSQL started"))
+        if last and last.started and server.primary and not last.primary:
+            frame.changes.append(Change(frame.end, "promotion", "this member became the primary"))
+        if server.configured != self._configured:
+            before, self._settings = self._settings, self._server.read(settings.QUERY, dict[str, Setting])
+            self._configured = server.configured
+            frame.changes += settings.changes(before, self._settings, server.configured)
+
+    def _add_plans(self, frame: Frame, counted: Sequence[Statement]) -> None:
+        subjects = self._subjects(frame, counted)
+        if frame.state.connected + SPARE_CONNECTIONS <= frame.state.connection_limit:
+            seen = Comparison(frame, self._history.usual(frame) or Frame(0))
+            suspected = {suspect.key for suspect in suspects(seen)}
+            recurring = [one for one in subjects if seen.is_recurring(one.key)]
+            self._examiner.examine([one for one in subjects if one.key in suspected], recurring)
+        for key, work in frame.statements.items():
+            work.plan = self._examiner.plans.get(key)
+
+    def _subjects(self, frame: Frame, counted: Sequence[Statement]) -> list[Subject]:
+        """Return the heaviest statements first. Constants give the real plan, so a running text is preferred."""
+        subjects = {one.key: Subject(one.key, one.database, one.role, (one.text,)) for one in counted}
+        for session in self._seen.values():
+            key = statement_key(session.database, session.query_id, session.query)
+            if key in frame.statements and (key in subjects or frame.statements[key].busy > 1):
+                running = [session.query] if len(session.query.encode()) < TRUNCATED else []
+                texts = tuple(dict.fromkeys([*running, frame.statements[key].text]))
+                subjects[key] = Subject(key, session.database, session.role, texts)
+        return sorted(subjects.values(), key=lambda one: -frame.weight(frame.statements[one.key]))[:KEPT_STATEMENTS]

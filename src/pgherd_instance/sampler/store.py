@@ -1,0 +1,147 @@
+"""The sampler's files. Tables would write WAL, grow backups, and be unreadable while the server is down.
+
+On the volume, in ``pgroot/insight``, with hours in UTC:
+
+``2026-12-31T14.jsonl.gz``
+    one frame per line: a minute each, or ten seconds while the server is slow
+``2026-12-31T14.summary.gz``
+    the whole hour as one frame
+``incidents.json``
+    the most recent incidents
+
+In ``/run/insight``, ``recent.jsonl`` has the frames of the last 15 minutes, and ``incident.json`` the current incident.
+
+Invariants: the files on the volume stay below :data:`MOST_BYTES` and 1% of the volume, and do not grow while less than
+10% of it is free. A damaged file loses only its own frames.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gzip
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from pgdiagnosis.frames import Frame, merged, trimmed
+from pgdiagnosis.incidents import Incident
+from pgdiagnosis.usual import DAYS
+from pgherd_instance.data import disk_space
+from pgherd_instance.sampler import files
+
+T = TypeVar("T")
+HOUR, DAY = 3600, 86400
+RETENTION = 30 * DAY
+MOST_BYTES = 45 * 2**20
+MOST_INCIDENTS = 200
+RECENT = 900
+"""Seconds for which every frame is kept."""
+FRAMES, SUMMARY = ".jsonl.gz", ".summary.gz"
+
+
+@dataclass(frozen=True)
+class Store:
+    """The directories on the volume and in ``/run``. Writing raises OSError; reading never does."""
+
+    lasting: Path
+    recent: Path
+
+    def frames(self, start: float, end: float) -> list[Frame]:
+        """Return the frames that end in this period, oldest first, in the best available resolution."""
+        recent = list(_decoded(_content(self.recent / "recent.jsonl").splitlines(), Frame))
+        until = min(end, recent[0].start + 1) if recent else end
+        hours = range(int(start // HOUR) * HOUR, int(until) + 1, HOUR)
+        older = [frame for hour in hours for frame in _read(self._file(hour, FRAMES)) if frame.end <= until]
+        return [frame for frame in (*older, *recent) if start < frame.end <= end]
+
+    def same_hours(self, at: float) -> list[Frame]:
+        """Return the summaries of this hour on the previous days."""
+        return [frame for day in range(1, DAYS + 1) for frame in _read(self._file(at - day * DAY, SUMMARY))]
+
+    def incidents(self) -> list[Incident]:
+        """Return all incidents, oldest first. Only the running sampler's can be ongoing."""
+        stored = _decoded(_content(self.lasting / "incidents.json").splitlines(), Incident)
+        ended = (msgspec.structs.replace(incident, ongoing=False) for incident in stored)
+        current = _decoded([_content(self.recent / "incident.json")], Incident)
+        return list({incident.began: incident for incident in (*ended, *current)}.values())
+
+    def write_recent(self, frame: Frame) -> None:
+        """Append a frame, and drop the old ones every five minutes."""
+        file = self.recent / "recent.jsonl"
+        if frame.start // 300 != frame.end // 300 or not file.exists():
+            kept = (old for old in _decoded(_content(file).splitlines(), Frame) if old.end > frame.end - RECENT)
+            files.replace(file, _lines(kept))
+        with file.open("ab") as stream:
+            stream.write(_lines([frame]))
+
+    def write_incident(self, incident: Incident | None) -> None:
+        """Publish the current incident, and add it to the history."""
+        files.replace(self.recent / "incident.json", msgspec.json.encode(incident))
+        if incident and self._has_space():
+            files.replace(self.lasting / "incidents.json", _lines(self.incidents()[-MOST_INCIDENTS:]))
+
+    def write_lasting(self, frame: Frame) -> None:
+        """Append a frame to its hour. Each line is a gzip member of its own, so ``zcat`` always works."""
+        if self._has_space():
+            self.lasting.mkdir(mode=0o700, exist_ok=True)
+            with self._file(frame.end, FRAMES).open("ab") as stream:
+                stream.write(gzip.compress(_lines([frame])))
+
+    def tidy(self, now: float) -> None:
+        """Delete the oldest files, compress and summarize finished hours, and repair the current one."""
+        self._prune(now)
+        for file in sorted(self.lasting.glob(f"*{FRAMES}"))[-3:] if self._has_space() else ():
+            summary = file.with_name(file.name.replace(FRAMES, SUMMARY))
+            if summary.exists():
+                continue
+            frames = _read(file)
+            files.replace(file, gzip.compress(_lines(frames)))
+            if frames and file != self._file(now, FRAMES):
+                files.replace(summary, gzip.compress(_lines([trimmed(merged(frames), 50)])))
+
+    def _prune(self, now: float) -> None:
+        budget = min(MOST_BYTES, disk_space.measure(self.lasting.parent).size // 100)
+        oldest = self._file(now - RETENTION, "").name
+        for file in sorted(self.lasting.glob("*.gz"), reverse=True):
+            budget -= file.stat().st_blocks * 512
+            if budget < 0 or file.name < oldest:
+                file.unlink()
+
+    def _has_space(self) -> bool:
+        volume = disk_space.measure(self.lasting.parent)
+        return volume.free >= volume.size / 10
+
+    def _file(self, at: float, suffix: str) -> Path:
+        return self.lasting / f"{datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H}{suffix}"
+
+
+def _lines(values: Iterable[msgspec.Struct]) -> bytes:
+    return b"".join(msgspec.json.encode(value) + b"\n" for value in values)
+
+
+def _content(file: Path) -> bytes:
+    with contextlib.suppress(OSError):
+        return file.read_bytes()
+    return b""
+
+
+def _read(file: Path) -> list[Frame]:
+    """Return the frames up to the first damaged gzip member."""
+    rest, lines = _content(file), list[bytes]()
+    with contextlib.suppress(zlib.error):
+        while rest:
+            member = zlib.decompressobj(wbits=31)
+            lines += member.decompress(rest).splitlines()
+            rest = member.unused_data
+    return list(_decoded(lines, Frame))
+
+
+def _decoded(lines: Sequence[bytes], kind: type[T]) -> Iterator[T]:
+    for line in lines:
+        with contextlib.suppress(msgspec.DecodeError):
+            yield msgspec.json.decode(line, type=kind)

@@ -1,0 +1,71 @@
+"""The sampler's files over hours and days."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from diagnosis.frames import LOCKED, quiet
+from pgherd_instance.sampler import files, slow
+from pgherd_instance.sampler.history import History
+from pgherd_instance.sampler.store import DAY, HOUR, MOST_BYTES, Store
+
+NOON = 20_000 * DAY + 12 * HOUR
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Store:
+    space = os.statvfs(tmp_path)
+    if space.f_bavail < space.f_blocks / 8:
+        pytest.skip("needs a temporary directory with an eighth of its space free")
+    return Store(tmp_path / "insight", tmp_path / "run")
+
+
+def record(store: Store, start: int, end: int, slow_during: range = range(0)) -> None:
+    history = History(store, start)
+    for at in range(start + 10, end + 1, 10):
+        history.add(quiet(at, causes=(LOCKED,) if at in slow_during else ()))
+
+
+def test_a_past_incident_is_explained_after_a_restart(store: Store) -> None:
+    record(store, NOON - 1200, NOON + 1500, slow_during=range(NOON - 600, NOON - 500))
+    record(store, NOON + 1600, NOON + 1700)
+    report = slow.read(store, NOON - 555, 1800, NOON + 1700)
+    assert (report.at, report.causes, report.usual_load) == (NOON - 550, (LOCKED,), 0.2)
+    assert (report.incident.began, report.incident.until, report.incident.ongoing) == (NOON - 610, NOON - 510, False)
+    assert slow.read(store, NOON - 300, 1800, NOON + 1700).causes == ()
+    assert slow.read(store, NOON - DAY, 1800, NOON + 1700).at == 0
+    assert len(store.same_hours(NOON - 1 + DAY)) == 1
+
+
+def test_the_tag_follows_the_incident_and_expires_with_its_sampler(store: Store) -> None:
+    now = time.time()
+    assert files.read_tag(store.recent, since=now) == {"sessions": 0}
+    record(store, NOON, NOON + 30, slow_during=range(NOON, NOON + 31))
+    tag = {"sessions": 10, "cause": "IdleTransaction", "title": LOCKED.title, "since": "2024-10-04T12:00:00Z"}
+    assert files.read_tag(store.recent, since=now - HOUR) == tag
+    os.utime(store.recent / files.TAG_FILE, (now - 600, now - 600))
+    assert files.read_tag(store.recent, since=now - HOUR) == {}
+
+
+def test_a_damaged_file_is_repaired_and_stays_readable_with_zcat(store: Store) -> None:
+    record(store, NOON, NOON + 120)
+    (file,) = store.lasting.glob("*.jsonl.gz")
+    file.write_bytes(file.read_bytes()[:-60])
+    record(store, NOON + 120, NOON + 180)
+    assert [json.loads(line)["end"] - NOON for line in gzip.decompress(file.read_bytes()).splitlines()] == [60, 180]
+
+
+def test_old_files_and_those_beyond_the_budget_are_deleted(store: Store) -> None:
+    for days in (31, 20, 1):
+        store.write_lasting(quiet(NOON - days * DAY))
+    store.tidy(NOON)
+    assert sorted({file.name[:10] for file in store.lasting.iterdir()}) == ["2024-09-14", "2024-10-03"]
+    (store.lasting / "2024-09-20T00.summary.gz").write_bytes(bytes(MOST_BYTES))
+    store.tidy(NOON)
+    assert {file.name[:10] for file in store.lasting.iterdir()} == {"2024-10-03"}
