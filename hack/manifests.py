@@ -123,6 +123,7 @@ OWN: Mapping[str, Any] = {
         enabled=YES, apiServerPorts={"type": "array", "items": PORT}, extraEgress=OBJECTS, **{"from": OBJECTS}
     ),
     "serviceMonitor": _closed(enabled=YES, interval=TEXT, labels=TEXTS),
+    "podMonitors": _closed(enabled=YES, interval=TEXT, labels=TEXTS),
     "prometheusRule": _closed(enabled=YES, labels=TEXTS, runbooks=TEXT),
     "dashboards": _closed(enabled=YES, labels=TEXTS, annotations=TEXTS),
     "global": OBJECT,

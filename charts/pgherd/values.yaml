@@ -214,6 +214,12 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
+# -- Metrics of PostgreSQL and PgBouncer in all namespaces, for the Prometheus operator; needs its CRDs.
+podMonitors:
+  enabled: false
+  interval: 30s
+  labels: {}
+
 # -- Alerts for the Prometheus operator (docs/monitoring.md); needs its CRDs. Without it: monitoring/alerts.yaml of this chart.
 prometheusRule:
   enabled: false

@@ -25,7 +25,8 @@ PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
 CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
 FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}}"
-EXPORTER = "Needs the postgres_exporter sidecar (docs/monitoring.md)."
+POOLERS = 'namespace="$namespace", pod=~"$postgresql-pooler-.+"'
+FROM_PODS = "Needs the chart value podMonitors.enabled (docs/monitoring.md)."
 
 
 def own(name: str, more: str = "") -> str:
@@ -36,6 +37,11 @@ def own(name: str, more: str = "") -> str:
 
 def condition(kind: str) -> str:
     return f'max (pgherd_cluster_condition{{condition="{kind}", {THIS}}})'
+
+
+def per_pod(expression: str) -> str:
+    """Add up a pod's series. A pod that also has postgres_exporter is counted once."""
+    return f"max by (pod) (sum by (pod, instance) ({expression}))"
 
 
 def since(name: str) -> str:
@@ -50,6 +56,7 @@ def cluster() -> Json:
             (3, _now()),
             (3, _reserves()),
             (6, [_conditions()]),
+            (8, _waits()),
             (8, _replication()),
             (8, _volumes()),
             (8, _load()),
@@ -141,6 +148,24 @@ def _conditions() -> Json:
     return states("Conditions", [good[0], *bad, *good[1:]], NO_AND_YES)
 
 
+def _waits() -> list[Json]:
+    return [
+        graph("Sessions by wait", [(f"sum by (wait) (pgherd_sessions{{{PODS}}})", "{{wait}}")], 8, about=FROM_PODS),
+        graph(
+            "Sessions held up",
+            [(own("held_up_sessions", "cause"), "{{cause}}")],
+            8,
+            about="For the evidence and the fix, run pgherd slow $postgresql.",
+        ),
+        graph(
+            "Clients waiting in poolers",
+            [(per_pod(f"pgbouncer_pools_client_waiting_connections{{{POOLERS}}}"), "{{pod}}")],
+            8,
+            about=FROM_PODS,
+        ),
+    ]
+
+
 def _replication() -> list[Json]:
     return [
         graph(
@@ -189,18 +214,18 @@ def _sessions() -> list[Json]:
         graph(
             "Connections",
             [
-                (f"sum by (pod) (pg_stat_activity_count{{{PODS}}})", "{{pod}}"),
+                (per_pod(f"pg_stat_activity_count{{{PODS}}}"), "{{pod}}"),
                 (f"min(pg_settings_max_connections{{{PODS}}})", "max_connections"),
             ],
             8,
-            about=EXPORTER,
+            about=FROM_PODS,
         ),
         graph(
             "Transactions",
-            [(f"sum by (pod) (rate(pg_stat_database_xact_commit{{{PODS}}}[5m]))", "{{pod}}")],
+            [(per_pod(f"rate(pg_stat_database_xact_commit{{{PODS}}}[5m])"), "{{pod}}")],
             8,
             unit="ops",
-            about=EXPORTER,
+            about=FROM_PODS,
         ),
         graph(
             "Ready pooler pods",

@@ -392,6 +392,18 @@ def test_monitoring_only_if_enabled(helm: Helm) -> None:
     assert endpoint == {"port": "api", "path": "/metrics", "interval": "30s", "honorLabels": True}
 
 
+def test_pod_monitors_select_members_and_poolers(helm: Helm) -> None:
+    assert "PodMonitor" not in kinds(helm.objects({}))
+    labels = {"application": "postgres", "tier": "data"}
+    objects = helm.objects({"podMonitors.enabled": True, "configuration.kubernetes.cluster_labels": labels})
+    poolers, members = sorted(
+        (one for one in objects if one["kind"] == "PodMonitor"), key=lambda one: one["metadata"]["name"]
+    )
+    assert members["spec"]["selector"]["matchLabels"] == labels
+    assert poolers["spec"]["selector"]["matchLabels"] == {"application": "db-connection-pooler", "tier": "data"}
+    assert members["spec"]["podMetricsEndpoints"][0]["relabelings"][-1]["replacement"] == "${1}:8080"
+
+
 def test_the_crds_are_the_models() -> None:
     found = {path.stem: yaml.safe_load(path.read_text()) for path in (CHART / "crds").glob("*.yaml")}
     assert found == {crd["spec"]["names"]["plural"]: crd for crd in crds()}

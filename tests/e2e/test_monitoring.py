@@ -7,6 +7,7 @@ import base64
 import contextlib
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -29,11 +30,8 @@ FOREIGN: Mapping[str, set[str]] = {
     "container_memory_working_set_bytes": {"container"},
     "kubelet_volume_stats_available_bytes": {"persistentvolumeclaim"},
     "kubelet_volume_stats_capacity_bytes": {"persistentvolumeclaim"},
-    "pg_settings_max_connections": set(),
-    "pg_stat_activity_count": {"state"},
-    "pg_stat_database_xact_commit": {"datname"},
 }
-"""Series from Prometheus itself, kubelets, cAdvisor and postgres_exporter (as of version 0.11)."""
+"""Series from Prometheus itself, kubelets and cAdvisor."""
 NOT_HERE = {
     "condition": {str(kind) for kind in ConditionType},
     "status": {str(word) for word in ClusterStatus},
@@ -61,8 +59,8 @@ def test_every_series_of_alerts_and_dashboards_exists(shared: Platform, new_clus
         cluster.wait_settled(members=2)
         needed = required()
         with contextlib.suppress(AssertionError):
-            eventually(lambda: not _missing(needed, _scrape(shared)), "everything is measured")
-        assert _missing(needed, _scrape(shared)) == []
+            eventually(lambda: not _missing(needed, _scrape(shared, cluster)), "everything is measured")
+        assert _missing(needed, _scrape(shared, cluster)) == []
         # The clients' pause was measured.
         ask(cluster, "Switchover", "handover")
         eventually(lambda: _paused(_scrape(shared), cluster), "the pause is counted")
@@ -70,10 +68,14 @@ def test_every_series_of_alerts_and_dashboards_exists(shared: Platform, new_clus
         shared.api.call("DELETE", f"{path}/{cluster.name}-tls")
 
 
-def _scrape(platform: Platform) -> Scrape:
+def _scrape(platform: Platform, cluster: Cluster | None = None) -> Scrape:
+    """Scrape the operator, and all pods of the cluster."""
     address = re.findall(r"probes and metrics: (http://[^\s\"]+)", platform.operator.log.read_text())[-1]
-    answer = platform.api.pool.request("GET", f"{address}/metrics", timeout=60.0)
-    return Scrape.parse(answer.data.decode())
+    pods = cluster.children("pods").values() if cluster else ()
+    addresses = [address, *(f"http://{pod['status']['podIP']}:8080" for pod in pods)]
+    answers = [platform.api.pool.request("GET", f"{one}/metrics", timeout=60.0) for one in addresses]
+    scrapes = [Scrape.parse(answer.data.decode()) for answer in answers]
+    return replace(scrapes[0], values={series: value for one in scrapes for series, value in one.values.items()})
 
 
 def _paused(scrape: Scrape, cluster: Cluster) -> float:

@@ -61,6 +61,7 @@ HEALTHY: Series = {
     **{own(name): "2x600" for name in ("members_wanted", "members_ready")},
     **{own(f"pooler_pods_{name}", 'pooler="acid-a-pooler"'): "2x600" for name in ("wanted", "ready")},
     own("steps_pending"): "0x600",
+    own("held_up_sessions", 'cause="None"'): "0x600",
     own("steps_blocked"): "1x600",
     own("recoverable_until_timestamp_seconds"): "0+60x600",
     own("base_backup_timestamp_seconds"): "0x600",
@@ -205,6 +206,15 @@ FIRING = {
         31,
         STUCK,
     ),
+    "an incident whose cause changes": Firing(
+        "PostgresSlow",
+        {
+            own("held_up_sessions", 'cause="QueuedDDL"'): "10x1 stale",
+            own("held_up_sessions", 'cause="IdleTransaction"'): "_x2 40x600",
+        },
+        3,
+        "shop/acid-a is slow; sessions held up: 40",
+    ),
     "connections": Firing(
         "PostgresConnectionsRunOut",
         {f'pg_stat_activity_count{{state="idle",{POD}}}': "85x600"},
@@ -227,6 +237,7 @@ FIRING = {
 }
 QUIET: Mapping[str, Series] = {
     "a cluster": {},
+    "one with an exporter as a sidecar": {f'pg_stat_activity_count{{state="idle",instance="a:9187",{POD}}}': "60x600"},
     "one that sleeps": {
         condition("Ready"): "0x600",
         **{own(name): "0x600" for name in ("members_wanted", "members_ready")},

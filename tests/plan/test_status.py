@@ -485,6 +485,17 @@ def test_volumes_that_fill() -> None:
     assert conditions(LEADER, REPLICA.but(tags=full))["Ready"].startswith("True"), "a replica reads only, anyway"
 
 
+def test_an_incident_on_any_member_is_reported() -> None:
+    calm = LEADER.but(tags={"slow": {"sessions": 0}})
+    incident = {"sessions": 10, "cause": "SlowDisk", "title": "the disk is slow", "since": "2026-03-02T11:58:00Z"}
+    assert "Responsive" not in conditions(LEADER, REPLICA)
+    assert conditions(calm, REPLICA)["Responsive"] == "True AsUsual"
+    assert conditions(calm, REPLICA.but(tags={"slow": incident}))["Responsive"] == (
+        "False Slow: acid-demo-1 is slow since 2026-03-02T11:58:00Z: the disk is slow. "
+        "For the fix, run pgherd slow acid-demo"
+    )
+
+
 def test_a_disk_that_several_volumes_share_is_named_as_such() -> None:
     """Other workloads may be filling it, so no time is forecast."""
     claims = [

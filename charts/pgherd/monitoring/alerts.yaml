@@ -116,6 +116,16 @@ groups:
       description: "Run: pgherd backups -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresBackupTooOld.md
 
+  - alert: PostgresSlow
+    # The cause is dropped, because it can change during an incident.
+    expr: max without (instance, pod, cause) (pgherd_cluster_held_up_sessions) > 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.postgresql }} is slow; sessions held up: {{ $value }}"
+      description: "Run: pgherd slow -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSlow.md
+
   - alert: PostgresReplicaLags
     expr: max without (instance, pod) (pgherd_cluster_replica_lag_bytes) > 1e9
     for: 10m
@@ -150,9 +160,10 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresChangeStuck.md
 
   - alert: PostgresConnectionsRunOut
-    # Needs the postgres_exporter sidecar. Without it, this alert never fires.
+    # Needs the metrics of the database pods. A pod that also has postgres_exporter is counted once.
     expr: |
-      sum by (namespace, pod) (pg_stat_activity_count) > 0.9 * max by (namespace, pod) (pg_settings_max_connections)
+      max by (namespace, pod) (sum by (namespace, pod, instance) (pg_stat_activity_count))
+      > 0.9 * max by (namespace, pod) (pg_settings_max_connections)
     for: 5m
     labels: {severity: warning}
     annotations:

@@ -51,6 +51,8 @@ class ConditionType(StrEnum):
     """Patroni's maintenance mode is on: there is no automatic failover."""
     DISK_SPACE = "DiskSpace"
     """The members have enough disk space. Present only if the members report their disk usage."""
+    RESPONSIVE = "Responsive"
+    """Sessions wait no more than usual. Present only if the members sample their load."""
     ARCHIVING = "Archiving"
     """Write-ahead log reaches the archive."""
     BACKED_UP = "BackedUp"
@@ -89,6 +91,8 @@ class Reason(StrEnum):
     ENOUGH = "Enough"
     FILLING = "Filling"
     READ_ONLY = "ReadOnly"
+    AS_USUAL = "AsUsual"
+    SLOW = "Slow"
     ARCHIVED = "Archived"
     NOT_ARCHIVED = "NotArchived"
     RESTORABLE = "Restorable"
@@ -159,6 +163,10 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.ENOUGH: "every member has enough disk space",
         Reason.FILLING: "a volume is 80 % full, or will be full within days; the message names the member",
         Reason.READ_ONLY: "the primary's volume is nearly full; writes resume automatically once space is free",
+    },
+    ConditionType.RESPONSIVE: {
+        Reason.AS_USUAL: "no member reports an incident",
+        Reason.SLOW: "sessions are held up; the message names the member and the cause",
     },
     ConditionType.ARCHIVING: {
         Reason.ARCHIVED: "the primary's WAL reaches the archive",

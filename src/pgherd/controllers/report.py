@@ -27,7 +27,7 @@ from pgherd.planning.passes import PlannedPass, is_deleting
 logger = logging.getLogger(__name__)
 
 PATIENCE = 3
-_ALARMS = ("DiskSpace", "Archiving", "BackedUp", "BackupProved")
+_ALARMS = ("DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved")
 """Conditions that also raise a warning event when they are False."""
 
 

@@ -26,6 +26,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, Plan
+from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
 Status = dict[str, Any]
@@ -96,6 +97,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         validity,
         _paused(facts),
         *disk_space_conditions(facts.observed),
+        *responsiveness_conditions(facts.observed),
         *archive_conditions(facts.observed, facts.previous),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),

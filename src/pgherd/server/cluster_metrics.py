@@ -45,6 +45,12 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
         "member",
         ((reading.key, reading.volumes.items()) for reading in readings),
     )
+    yield _labelled(
+        "pgherd_cluster_held_up_sessions",
+        "Most sessions held up beyond the usual in the current incident, by its cause. The cause None is always 0.",
+        "cause",
+        ((reading.key, reading.held_up.items()) for reading in readings),
+    )
     for name, help_, count in _POOLERS:
         yield _labelled(
             name,

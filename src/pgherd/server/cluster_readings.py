@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -25,6 +26,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import RunningPooler, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.slowness import slowness
 from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
@@ -87,6 +89,14 @@ class Reading:
         """Return each member's used share of its volume, from 0 to 1, if it reports one."""
         said = {member.name: data_volume(member) for member in self.patroni.members}
         return {name: volume.used / 100 for name, volume in said.items() if volume is not None}
+
+    @property
+    def held_up(self) -> Mapping[str, int]:
+        """Sessions that are held up, by the cause of each member's incident. ``None`` is 0 while a sampler reports."""
+        sessions = Counter[str]()
+        for report in filter(None, map(slowness, self.patroni.members)):
+            sessions.update({"None": 0, report.cause or "None": report.sessions})
+        return sessions
 
     @property
     def timeline(self) -> int | None:

@@ -1,0 +1,25 @@
+"""Derives the Responsive condition from the incidents that the members report."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.facts.observed import Observed
+from pgherd.facts.slowness import slowness
+from pgherd.plan.plan import DerivedCondition
+
+
+def responsiveness_conditions(observed: Observed) -> Sequence[DerivedCondition]:
+    """Return the Responsive condition; none if no member has a sampler.
+
+    The message has no figures, so it changes only when the cause does.
+    """
+    reports = {instance.name: report for instance in observed.instances if (report := slowness(instance.member))}
+    if not reports:
+        return ()
+    incidents = [f"{name} is slow since {one.since}: {one.title}" for name, one in reports.items() if one.sessions]
+    if not incidents:
+        return (DerivedCondition(ConditionType.RESPONSIVE, True, Reason.AS_USUAL),)
+    message = f"{'; '.join(incidents)}. For the fix, run pgherd slow {observed.key.name}"
+    return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.SLOW, message),)
