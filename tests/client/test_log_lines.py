@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from pgherd.client.views.log_lines import merge, read_lines
+import json
+
+from pgherd.client.views.log_lines import is_routine, merge, read_lines
 
 FIRST = """\
 2026-12-17 21:40:01,120 INFO: no action. I am (acid-0), the leader with the lock
@@ -34,3 +36,19 @@ def test_lines_are_ordered_by_time_and_stay_whole() -> None:
 def test_a_statement_line_that_resembles_a_time_belongs_to_the_statement() -> None:
     (line,) = read_lines("acid-0", ["2026-12-17 21:40:03 UTC LOG:  insert into t values", "0000-00-00 00:00:00 old"])
     assert line.text.endswith("values\n0000-00-00 00:00:00 old")
+
+
+def test_a_json_record_is_shown_as_text() -> None:
+    record = {"timestamp": "2026-12-17 21:40:03.250 UTC", "user": "app", "dbname": "shop", "pid": 99}
+    record |= {"error_severity": "ERROR", "message": "division by zero", "statement": "SELECT\n1 / 0"}
+    (line,) = read_lines("acid-0", [json.dumps(record)])
+    assert (str(line.time), line.severity) == ("2026-12-17 21:40:03.250000+00:00", "error")
+    assert line.text == "[99] app@shop ERROR:  division by zero\n\tSTATEMENT:  SELECT\n\t1 / 0"
+
+
+def test_heartbeats_and_logins_are_routine() -> None:
+    assert is_routine("INFO: no action. I am (acid-0), the leader with the lock")
+    assert is_routine("[99] app@shop LOG:  connection authorized: user=app database=shop")
+    assert not is_routine("INFO: promoted self to leader by acquiring session lock")
+    assert not is_routine('[99] app@shop FATAL:  password authentication failed for user "app"')
+    assert not is_routine("[99] app@shop ERROR:  invalid input: INFO: no action. I am hidden")

@@ -12,7 +12,17 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.commands import changes, clusters, local, manifests, operations, operator, recovery, standbys
+from pgherd.cli.commands import (
+    changes,
+    clusters,
+    local,
+    manifests,
+    operations,
+    operator,
+    performance,
+    recovery,
+    standbys,
+)
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import called_with
 from pgherd.cli.printed_commands import PrintedCommands
@@ -47,6 +57,7 @@ def options(
 
 clusters.add_to(app)
 standbys.add_to(app)
+performance.add_to(app)
 changes.add_to(app)
 operations.add_to(app)
 recovery.add_to(app)

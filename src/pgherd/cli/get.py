@@ -76,10 +76,12 @@ def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
 def _status(obj: Object) -> object:
     """The status column.
 
-    ``Running`` only means that the last change succeeded, so a cluster that is not ready shows the reason instead.
+    ``Running`` only means that the last change succeeded, so a cluster that is not ready or slow shows that instead.
     """
-    summary, ready = at_path(obj, STATUS), conditions_of(obj).get("Ready", {})
-    return ready.get("reason") if summary == "Running" and ready.get("status") == "False" else summary
+    summary, conditions = at_path(obj, STATUS), conditions_of(obj)
+    problems = (conditions.get(kind, {}) for kind in ("Ready", "Responsive"))
+    reason = next((problem.get("reason") for problem in problems if problem.get("status") == "False"), None)
+    return reason if summary == "Running" and reason else summary
 
 
 def _without_managers(obj: Mapping[str, Any]) -> dict[str, Any]:

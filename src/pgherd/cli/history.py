@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 
 import msgspec
 
+from pgdiagnosis.incidents import Incident
+from pgdiagnosis.units import counted, duration
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -18,11 +20,14 @@ from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
+from pgherd.history.timeline import in_order
 from pgherd.observe.history import read_history
 from pgherd.plan.steps import Wait
 
 LAST = 3
 """Number of entries that ``why`` shows without ``--at``."""
+NEARBY = 600
+"""Seconds around an incident in which ``--at`` shows it."""
 MANY = 12
 """Entries with more steps than this are summarized, except with ``--at``."""
 
@@ -59,12 +64,23 @@ async def explain(invocation: Invocation, name: str, at: str, form: Format) -> N
     async with invocation.reading() as session:
         entries = await _entries(session, name)
     chosen = around(entries, timestamp) if timestamp else entries[-LAST:]
+    incidents = await _incidents(invocation, name, timestamp)
     held_back = [] if timestamp else await _held_back(invocation, name)
     if form.for_programs:
-        output.data({"entries": msgspec.to_builtins(chosen), "heldBack": held_back}, form)
+        output.data(
+            {
+                "entries": msgspec.to_builtins(chosen),
+                "incidents": msgspec.to_builtins(incidents),
+                "heldBack": held_back,
+            },
+            form,
+        )
         return
-    for entry in chosen:
-        _tell(entry, "" if timestamp else name)
+    for item in in_order(chosen, incidents):
+        if isinstance(item, Entry):
+            _tell(item, "" if timestamp else name)
+        else:
+            _tell_incident(item, name)
     if not chosen:
         output.say("no changes recorded" + (" around that time" if timestamp else ""))
     for sentence in held_back:
@@ -86,6 +102,27 @@ def around(entries: Sequence[Entry], timestamp: datetime) -> tuple[Entry, ...]:
 async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
     await find(session, name)
     return await read_history(session.kube, Key(session.namespace, name))
+
+
+async def _incidents(invocation: Invocation, name: str, timestamp: datetime | None) -> list[Incident]:
+    """Return the incidents near that time, or else the latest ones."""
+    from pgherd.client.views.performance import read_incidents
+
+    async with invocation.session() as session:
+        incidents = await read_incidents(session, name)
+    if timestamp is None:
+        return incidents[-LAST:]
+    return [one for one in incidents if one.began - NEARBY <= timestamp.timestamp() <= one.until + NEARBY]
+
+
+def _tell_incident(incident: Incident, name: str) -> None:
+    began = datetime.fromtimestamp(incident.began, UTC)
+    output.verbatim(f"{_format_time(began)}  {incident.member} was slow: {incident.title}", style="bold red")
+    lasted = "still in progress" if incident.ongoing else f"it lasted {duration(incident.until - incident.began)}"
+    at = f"{datetime.fromtimestamp(incident.middle, UTC).astimezone():%Y-%m-%dT%H:%M:%S}"
+    output.say(f"    up to {counted(incident.sessions, 'session')} held up; {lasted}")
+    output.say(f"    for the evidence, run pgherd slow {name} --at {at}")
+    output.say()
 
 
 async def _held_back(invocation: Invocation, name: str) -> list[str]:
@@ -112,16 +149,16 @@ def _tell(entry: Entry, name: str) -> None:
     output.say(f"{_format_time(entry.began)}  {reasons[0]}", style="bold")
     for line in reasons[1:]:
         output.say(f"    {line}")
-    counted = [step for step in entry.steps if not step.noticeable] if name and len(entry.steps) > MANY else []
+    quiet = [step for step in entry.steps if not step.noticeable] if name and len(entry.steps) > MANY else []
     for step in entry.steps:
-        if step in counted:
+        if step in quiet:
             continue
         output.say(f"    {step.began.astimezone():%H:%M:%S}  {sentences.line(step)}")
         if step.why not in reasons:
             output.say(f"              because {step.why}")
-    if counted:
+    if quiet:
         when = f"{entry.began.astimezone():%Y-%m-%dT%H:%M:%S}"
-        output.say(f"    {len(counted)} steps without client impact; pgherd why {name} --at {when} lists them")
+        output.say(f"    {len(quiet)} steps without client impact; pgherd why {name} --at {when} lists them")
     for line in sentences.outcome(entry):
         output.say(f"    {line}")
     output.say()

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections import deque
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import harmless, note
 from pgherd.client.session import Session
-from pgherd.client.views.log_lines import SCRUBBER, LogLine, follow, last_lines, merge, sources
+from pgherd.client.views.log_lines import SCRUBBER, LogLine, as_text, follow, is_routine, last_lines, merge, sources
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError
@@ -23,18 +25,32 @@ from pgherd.kube.resources import PODS
 PAUSE = 0.5
 LAST = 200
 """Default number of lines per pod."""
+ROUTINE = 2000
+"""Additional lines to read, because the routine ones among them are hidden."""
 
 
-async def show(invocation: Invocation, name: str, member: str, options: LogOptions) -> None:
-    """Print the lines as they come."""
+async def show(invocation: Invocation, name: str, member: str, options: LogOptions, *, raw: bool = False) -> None:
+    """Print the lines as they come. Unless ``raw``, JSON is shown as text, and routine lines are hidden."""
     async with invocation.session() as session:
         pod = choose(await read_members(session, name), member)
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
-        async for line in session.kube.logs(PODS.at(session.namespace, pod), options):
-            sys.stdout.write(harmless(line) + "\n")
-            sys.stdout.flush()
+        # The end of a finished log can be cut after hiding. A followed log has no end to count from.
+        last = options.tail if not (raw or options.follow) else None
+        request = replace(options, tail=last + ROUTINE) if last else options
+        kept: deque[str] = deque(maxlen=last)
+        async for line in session.kube.logs(PODS.at(session.namespace, pod), request):
+            text = line if raw else as_text(line)
+            if raw or not is_routine(text):
+                (kept.append if last else _print_line)(text)
+        for text in kept:
+            _print_line(text)
+
+
+def _print_line(text: str) -> None:
+    sys.stdout.write(f"{harmless(text)}\n")
+    sys.stdout.flush()
 
 
 async def show_postgres(invocation: Invocation, name: str, member: str, tail: int | None) -> None:
@@ -56,16 +72,16 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         sys.stdout.write(f"{harmless(SCRUBBER.scrub(line))}\n")
 
 
-async def show_all(invocation: Invocation, name: str, options: LogOptions) -> None:
-    """Print the lines of all members and poolers, each with its time and its pod."""
+async def show_all(invocation: Invocation, name: str, options: LogOptions, *, raw: bool = False) -> None:
+    """Print the lines of all members and poolers, each with its time and its pod. ``raw`` includes routine lines."""
     tail = LAST if options.tail is None else options.tail
     async with invocation.session() as session:
         pods = await _pods(session, name)
         if options.follow:
-            await _follow(session, pods, tail)
+            await _follow(session, pods, tail, raw=raw)
             return
         lines, silent = await last_lines(session, pods, tail)
-        _print(lines, max(map(len, pods)))
+        _print(lines, max(map(len, pods)), raw=raw)
         for pod, reason in silent.items():
             note(f"{pod}: {reason}", style="yellow")
 
@@ -78,7 +94,7 @@ async def _pods(session: Session, name: str) -> Mapping[str, str]:
     return pods
 
 
-async def _follow(session: Session, pods: Mapping[str, str], tail: int) -> None:
+async def _follow(session: Session, pods: Mapping[str, str], tail: int, *, raw: bool) -> None:
     waiting: list[LogLine] = []
 
     async def collect() -> None:
@@ -89,15 +105,17 @@ async def _follow(session: Session, pods: Mapping[str, str], tail: int) -> None:
     try:
         while not collecting.done() or waiting:
             await asyncio.wait({collecting}, timeout=PAUSE)
-            _print(merge([waiting]), max(map(len, pods)))
+            _print(merge([waiting]), max(map(len, pods)), raw=raw)
             waiting.clear()
         collecting.result()
     finally:
         collecting.cancel()
 
 
-def _print(lines: Iterable[LogLine], width: int) -> None:
+def _print(lines: Iterable[LogLine], width: int, *, raw: bool) -> None:
     for line in lines:
+        if not raw and is_routine(line.text):
+            continue
         time = f"{line.time:%Y-%m-%d %H:%M:%S.%f}"[:23] if line.time else " " * 23
         sys.stdout.write(f"{time}  {line.source:<{width}}  {harmless(line.text)}\n")
     sys.stdout.flush()

@@ -125,6 +125,13 @@ def say(message: str = "", style: str = "") -> None:
     console().print(Text(shown(message), style=style))
 
 
+def verbatim(text: str, style: str = "") -> None:
+    """Print text from a database as exactly one line. Anything in it that looks like a command stays as it is."""
+    from rich.text import Text
+
+    console().print(Text(one_line(text), style=style))
+
+
 def note(message: str, style: str = "") -> None:
     """Print one line of progress or a warning on standard error."""
     from rich.text import Text
@@ -158,6 +165,11 @@ def called_with(commands: PrintedCommands) -> None:
 def harmless(text: str) -> str:
     """Escape the :data:`CONTROL` characters."""
     return text.translate(CONTROL)
+
+
+def one_line(text: str) -> str:
+    """Escape line breaks too."""
+    return harmless(text).replace("\n", "\\n")
 
 
 def _cell(value: object) -> str:

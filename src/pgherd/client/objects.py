@@ -31,6 +31,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         "Degraded": "False",
         "ConfigurationValid": "True",
         "Paused": "False",
+        "Responsive": "True",
         "Archiving": "True",
         "BackedUp": "True",
         "BackupProved": "True",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Sequence
 
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER
@@ -43,3 +44,20 @@ async def rows(
     if done.exit_code:
         raise PgherdError(f"psql in {pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
     return [line for line in done.stdout.decode().split("\n") if line]
+
+
+async def json_values(session: Session, pod: str, user: str, queries: Sequence[str], database: str) -> list[bytes]:
+    """Run queries that only read, each in its own transaction, and return the JSON that they print, one value each.
+
+    Names resolve only in ``pg_catalog``, and a lock makes a query fail instead of wait. Raises PgherdError.
+    """
+    settings = (
+        "-c search_path=pg_catalog -c statement_timeout=20s -c lock_timeout=1s -c default_transaction_read_only=on"
+    )
+    variables = [f"PGOPTIONS={settings}", "PGAPPNAME=pgherd", "PGCLIENTENCODING=UTF8"]
+    argv = ["env", *variables, "psql", "-XAtq0", "-v", "ON_ERROR_STOP=1", "-U", user, "-d", conninfo(database)]
+    argv += [word for query in queries for word in ("-c", query)]
+    done = await execute(session.kube, PODS.at(session.namespace, pod), Command(argv, CONTAINER, reads=True))
+    if done.exit_code:
+        raise PgherdError(f"psql in {pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
+    return [value.decode(errors="replace").encode() for value in done.stdout.split(b"\0") if value.strip()]

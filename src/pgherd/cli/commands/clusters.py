@@ -95,6 +95,9 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     postgres: Annotated[
         bool, typer.Option("--postgres", help="Read PostgreSQL's log file. Works even if PostgreSQL is down.")
     ] = False,
+    raw: Annotated[
+        bool, typer.Option("--raw", help="Include heartbeats and logins. For one member, keep the JSON.")
+    ] = False,
 ) -> None:
     """Print the log of one member, or of all members."""
     from pgherd.cli import logs as logs_
@@ -110,9 +113,9 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     if postgres:
         run(logs_.show_postgres(invocation_of(context), name, member, tail))
     elif everything:
-        run(logs_.show_all(invocation_of(context), name, options))
+        run(logs_.show_all(invocation_of(context), name, options, raw=raw))
     else:
-        run(logs_.show(invocation_of(context), name, member, options))
+        run(logs_.show(invocation_of(context), name, member, options, raw=raw))
 
 
 def psql(

@@ -2,12 +2,13 @@
 
 Patroni and PostgreSQL start each line with a UTC timestamp. A line without one continues the previous line, so
 multi-line statements stay together. Kubernetes' timestamps are not used: they record when a line was read, and not
-every server provides them.
+every server provides them. PostgreSQL's records arrive as JSON, and are shown as text.
 """
 
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -27,6 +28,12 @@ _BEGINNING = re.compile(
 _LEVEL = re.compile(
     r"\b(DEBUG\d?|INFO|NOTICE|LOG|STATEMENT|DETAIL|HINT|CONTEXT|WARNING|ERROR|FATAL|PANIC|CRITICAL)\b:?"
 )
+_ROUTINE = re.compile(
+    r"([\d ,.:+-]*(UTC |GMT )?)(INFO: (no action\. I am |Lock owner: )"
+    r"|\[\d+\] (\S+ )?LOG:  (connection (received|authenticated|authorized)|disconnection): "
+    r"|\[\d+\] LOG stats: )"
+)
+_DETAILS = ("detail", "hint", "context", "statement")
 SCRUBBER = Scrubber(())
 """PostgreSQL logs statements and connection strings verbatim, including passwords."""
 BEFORE_ALL = datetime.min.replace(tzinfo=UTC)
@@ -51,10 +58,31 @@ class LogLine:
         return "error" if self.level in BAD else "warning" if self.level == "WARNING" else ""
 
 
+def is_routine(text: str) -> bool:
+    """True for the heartbeats of Patroni and PgBouncer, and for successful logins."""
+    return _ROUTINE.match(text) is not None
+
+
+def as_text(line: str) -> str:
+    """Format a record of PostgreSQL's JSON log like its text log. Other lines are unchanged."""
+    if not line.startswith('{"timestamp"'):
+        return line
+    try:
+        record = json.loads(line)
+    except ValueError:
+        return line
+    client = f"{record['user']}@{record.get('dbname', '')} " if "user" in record else ""
+    level, message = record.get("error_severity", "LOG"), record.get("message", "")
+    parts = [f"{record['timestamp']} [{record.get('pid', '')}] {client}{level}:  {message}"]
+    parts += [f"{name.upper()}:  {record[name]}" for name in _DETAILS if name in record]
+    # The indentation keeps a line of a statement from passing for a record.
+    return "\n".join(map(str.rstrip, parts)).replace("\n", "\n\t")
+
+
 def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
     """Parse one pod's log, joining continuation lines."""
     entries: list[LogLine] = []
-    for line in lines:
+    for line in map(as_text, lines):
         time, text = _time(line)
         if time is None and entries:
             last = entries[-1]

@@ -78,7 +78,7 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
     return {
         "cluster": {
             "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
-            "now": _trouble(members),
+            "now": _trouble(members) or _slowness(conditions),
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
             "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",
@@ -103,6 +103,11 @@ def _trouble(members: Members) -> str:
     if leader is None or leader.state in HEALTHY_STATES:
         return ""
     return f"not accepting writes: the primary {leader.name} is {leader.trouble or leader.state or 'unresponsive'}"
+
+
+def _slowness(conditions: Mapping[str, Mapping[str, Any]]) -> str:
+    responsive = conditions.get("Responsive", {})
+    return str(responsive.get("message", "")) if responsive.get("status") == "False" else ""
 
 
 async def _services(session: ReadingSession, members: Members) -> list[dict[str, str]]:

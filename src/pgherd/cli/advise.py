@@ -1,0 +1,41 @@
+"""``pgherd advise``: findings that can become incidents, each with its fix, and the largest tables."""
+
+from __future__ import annotations
+
+import msgspec
+
+from pgdiagnosis.catalog import TableSize
+from pgdiagnosis.units import duration, number, percent, size
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.cli.slow import print_fix
+from pgherd.client.views.care import read_care
+
+
+async def show(invocation: Invocation, name: str, form: Format) -> None:
+    """Print the advice."""
+    async with invocation.session() as session:
+        care = await read_care(session, name)
+    if form.for_programs:
+        output.data(msgspec.to_builtins(care), form)
+        return
+    for advice in care.advice:
+        output.verbatim(f"{advice.topic}: {advice.sentence}", "bold")
+        print_fix(advice.fix)
+        output.say()
+    if not care.advice:
+        output.say("No advice on vacuum, transaction IDs, indexes or memory.\n", "green")
+    if care.tables:
+        output.table(
+            ["DATABASE", "TABLE", "ROWS", "SIZE", "INDEXES", "UNUSED", "DEAD", "VACUUMED"], [*map(_row, care.tables)]
+        )
+    for sentence in care.unseen:
+        output.note(f"not seen: {sentence}", style="yellow")
+
+
+def _row(table: TableSize) -> list[str]:
+    names = map(output.one_line, (table.database, f"{table.schema}.{table.name}"))
+    vacuumed = "never" if table.vacuum_age is None else f"{duration(table.vacuum_age)} ago"
+    sizes = map(size, (table.size, table.index_size, table.bloat))
+    return [*names, number(table.rows), *sizes, percent(table.dead_fraction), vacuumed]

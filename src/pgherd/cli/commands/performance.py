@@ -1,0 +1,55 @@
+"""Commands that find and fix the causes of slowness."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from pgherd.cli.arguments import Name, Output, Yes, invocation_of
+from pgherd.cli.invocation import run
+from pgherd.cli.output import Format
+
+Pid = Annotated[int, typer.Argument(help="Process ID of the session.", metavar="PID", min=1, max=2**31 - 1)]
+OnMember = Annotated[str, typer.Option("--member", "-m", help="Member number or name. Default: the primary.")]
+
+
+def slow(
+    context: typer.Context,
+    name: Name,
+    at: Annotated[str, typer.Option(help="Explain this time instead of now: 14:05 or 2026-12-31T14:05.")] = "",
+    member: Annotated[str, typer.Option("--member", "-m", help="Default: a slow member, or else the primary.")] = "",
+    statements: Annotated[bool, typer.Option("--statements", help="Also list the heaviest statements.")] = False,
+    output: Output = Format.TABLE,
+) -> None:
+    """Explain why the database is slow, and how to fix it."""
+    from pgherd.cli import slow as slow_
+
+    run(slow_.show(invocation_of(context), name, slow_.SlowOptions(at, member, statements, output)))
+
+
+def advise(context: typer.Context, name: Name, output: Output = Format.TABLE) -> None:
+    """Check vacuum, transaction IDs, indexes and memory. Nothing is changed."""
+    from pgherd.cli import advise as advise_
+
+    run(advise_.show(invocation_of(context), name, output))
+
+
+def cancel(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
+    """Cancel the running statement of a session."""
+    from pgherd.cli import sessions
+
+    run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.CANCEL, yes=yes))
+
+
+def terminate(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
+    """Disconnect a session and roll its transaction back."""
+    from pgherd.cli import sessions
+
+    run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.TERMINATE, yes=yes))
+
+
+def add_to(app: typer.Typer) -> None:
+    """Register the commands."""
+    for command in (slow, advise, cancel, terminate):
+        app.command(rich_help_panel="Performance")(command)

@@ -1,0 +1,92 @@
+"""Reads the tables, indexes and parameters of a cluster through psql, and collects the advice on them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+import msgspec
+
+from pgdiagnosis import care, catalog
+from pgdiagnosis.care import Advice
+from pgherd.api.quantity import parse
+from pgherd.client.objects import at_path
+from pgherd.client.queries import json_values
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER, Members, read_members
+from pgherd.client.views.overview import find
+from pgherd.client.views.performance import current_statements, named
+from pgherd.errors import PgherdError
+from pgherd.kube.resources import PODS
+
+T = TypeVar("T")
+MOST_DATABASES = 50
+TABLES_SHOWN = 20
+TOPICS = ("transaction IDs", "memory", "vacuum", "indexes")
+"""In the order of urgency."""
+
+
+@dataclass
+class Care:
+    """Advice, the largest tables, and what could not be read."""
+
+    advice: list[Advice] = field(default_factory=list)
+    tables: list[catalog.TableSize] = field(default_factory=list)
+    unseen: list[str] = field(default_factory=list)
+
+
+async def read_care(session: Session, name: str) -> Care:
+    """Read one database at a time, on all members. Raises PgherdError if the primary cannot be read."""
+    await find(session, name)
+    members = await read_members(session, name, ask_patroni=False)
+    if members.leader is None:
+        raise PgherdError(f"postgresql {session.namespace}/{name} has no primary. To fix: pgherd status {name}")
+    primary = members.leader.name
+    pods = [primary, *(row.name for row in members.rows if row.name != primary)]
+    parameters = await _read(session, members, primary, (catalog.PARAMETERS, "postgres"), catalog.Parameters)
+    found = Care([*care.on_memory(parameters, await _memory_limit(session, primary))])
+    found.advice += care.on_statements(await current_statements(session, pods))
+    for database in parameters.databases[:MOST_DATABASES]:
+        copies = await _copies(session, members, pods, database, found)
+        if copies:
+            found.tables += copies[0].tables
+            found.advice += care.on_tables(copies[0], parameters)
+            found.advice += care.on_indexes(copies, complete=len(copies) == len(pods))
+    if more := parameters.databases[MOST_DATABASES:]:
+        found.unseen.append(f"{len(more)} databases after the first {MOST_DATABASES}")
+    found.advice = [msgspec.structs.replace(advice, fix=named(advice.fix, name)) for advice in found.advice]
+    found.advice.sort(key=lambda advice: TOPICS.index(advice.topic))
+    found.tables = sorted((table for table in found.tables if table.size), key=lambda one: -one.size)[:TABLES_SHOWN]
+    return found
+
+
+async def _copies(
+    session: Session, members: Members, pods: Sequence[str], database: str, found: Care
+) -> list[catalog.Database]:
+    """Return the database on each member that answers, or nothing if the first one does not."""
+
+    async def read(pod: str) -> catalog.Database | None:
+        try:
+            return await _read(session, members, pod, (catalog.DATABASE, database), catalog.Database)
+        except PgherdError as error:
+            found.unseen.append(f"database {database}: {error}")
+            return None
+
+    copies = await asyncio.gather(*map(read, pods))
+    return [copy for copy in copies if copy] if copies[0] else []
+
+
+async def _read(session: Session, members: Members, pod: str, query_in: tuple[str, str], kind: type[T]) -> T:
+    query, database = query_in
+    (value,) = await json_values(session, pod, members.superuser, [query], database)
+    return msgspec.json.decode(value, type=kind)
+
+
+async def _memory_limit(session: Session, pod: str) -> int:
+    containers = (await session.kube.get(PODS.whole().at(session.namespace, pod)))["spec"]["containers"]
+    limits = (
+        at_path(container, ".resources.limits.memory") for container in containers if container["name"] == CONTAINER
+    )
+    return int(parse(next(limits, None) or "0"))

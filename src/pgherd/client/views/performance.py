@@ -1,0 +1,176 @@
+"""Asks the members why they are slow, and adds the changes that the operator has on record.
+
+The members are reached by ``pods/exec``, with the user's own rights. All are asked, so the time before a failover is
+known too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+import msgspec
+from msgspec.structs import replace
+
+from pgdiagnosis import queries
+from pgdiagnosis.causes import CLUSTER, Cause, Change, Fix
+from pgdiagnosis.charging import charge
+from pgdiagnosis.diagnosis import diagnose
+from pgdiagnosis.frames import Frame
+from pgdiagnosis.incidents import Incident
+from pgdiagnosis.report import LEAD_TIME, Report, StatementRow, report
+from pgdiagnosis.sessions import Session as DatabaseSession
+from pgherd.client.queries import json_values
+from pgherd.client.session import Session
+from pgherd.client.views.members import CONTAINER, Members, read_members
+from pgherd.client.views.overview import find
+from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.key import Key
+from pgherd.history import sentences
+from pgherd.history.ledger import Entry
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.resources import PODS
+from pgherd.observe.history import read_history
+
+PERIOD = 1800
+TIMEOUT = 15.0
+LIVE_SAMPLES = 5
+"""Seconds for which a member without a sampler is watched."""
+WITHOUT_SAMPLER = (
+    f"This member has no samples, so it was watched for {LIVE_SAMPLES} seconds. "
+    "Causes that need the past, plans or CPU times cannot be found."
+)
+
+
+@dataclass(frozen=True)
+class Question:
+    """The time to explain (None for now), the seconds to show, and the member. Empty selects the most relevant one."""
+
+    at: datetime | None = None
+    seconds: int = PERIOD
+    member: str = ""
+
+
+@dataclass(frozen=True)
+class Performance:
+    """The report of ``member``. ``others`` are the remaining members. ``note`` says what could not be seen."""
+
+    member: str
+    report: Report
+    others: Sequence[str] = ()
+    note: str = ""
+
+    @property
+    def other_changes(self) -> list[Change]:
+        """Changes shortly before the problem that no cause names."""
+        began = self.report.incident.began if self.report.incident else self.report.at
+        named = {cause.change for cause in self.report.causes}
+        recent = (change for change in self.report.changes if began - LEAD_TIME <= change.at <= self.report.at)
+        return [change for change in recent if change not in named and self.report.causes]
+
+
+async def read_performance(session: Session, name: str, question: Question) -> Performance:
+    """Return the report, with fixes that name this cluster. Raises PgherdError if no member can answer."""
+    await find(session, name)
+    members = await read_members(session, name, ask_patroni=False)
+    if not members.rows:
+        raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
+    names = [members.find(question.member).name] if question.member else [row.name for row in members.rows]
+    at = f"{max(0, question.at.timestamp()):.0f}" if question.at else "now"
+    reports = await _reports(session, names, [at, str(question.seconds)])
+    leader = members.leader.name if members.leader and members.leader.name in names else names[0]
+    note = ""
+    if question.at is None and not reports.get(leader, Report()).at:
+        reports[leader], note = await _watch(session, members, leader), WITHOUT_SAMPLER
+    member = max(reports, key=lambda member: _relevance(reports[member]), default=leader)
+    entries = await read_history(session.kube, Key(session.namespace, name))
+    answer = _with_history(reports.get(member, Report()), entries)
+    replica = "" if members.leader and member == members.leader.name else member
+    answer.causes = tuple(_addressed(cause, name, replica) for cause in answer.causes)
+    return Performance(member, answer, [row.name for row in members.rows if row.name != member], note)
+
+
+async def read_incidents(session: Session, name: str) -> list[Incident]:
+    """Return the incidents of all members, oldest first. There are none for a user who may not use ``pods/exec``."""
+    try:
+        members = await read_members(session, name, ask_patroni=False)
+        reports = await _reports(session, [row.name for row in members.rows], ["incidents"])
+    except Forbidden:
+        return []
+    incidents = (replace(one, member=member) for member, answer in reports.items() for one in answer.incidents)
+    return sorted(incidents, key=lambda incident: incident.began)
+
+
+async def current_statements(session: Session, pods: Sequence[str]) -> list[StatementRow]:
+    """Return the heaviest statements of these members, with their plans."""
+    reports = await _reports(session, pods, ["now", "60"])
+    return [row for answer in reports.values() for row in answer.statements]
+
+
+def named(fix: Fix, name: str) -> Fix:
+    """Put the cluster's name into a fix that is a command."""
+    return fix if fix.database else replace(fix, code=fix.code.replace(CLUSTER, name, 1))
+
+
+async def _reports(session: Session, pods: Sequence[str], arguments: Sequence[str]) -> dict[str, Report]:
+    """Return the reports of the members that have a sampler and answer. Raises Forbidden."""
+
+    async def ask(pod: str) -> Report | None:
+        command = Command(["pgherd-slow", *arguments], CONTAINER, timeout=TIMEOUT, reads=True)
+        try:
+            done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+            return msgspec.json.decode(done.stdout, type=Report)
+        except Forbidden:
+            raise
+        except (PgherdError, msgspec.DecodeError):
+            return None
+
+    answers: Mapping[str, Report | None] = dict(zip(pods, await asyncio.gather(*map(ask, pods)), strict=True))
+    return {pod: answer for pod, answer in answers.items() if answer is not None}
+
+
+def _relevance(answer: Report) -> tuple[bool, ...]:
+    return bool(answer.at), bool(answer.incident), answer.state.primary and bool(answer.series)
+
+
+async def _watch(session: Session, members: Members, pod: str) -> Report:
+    """Sample the sessions through psql."""
+    script = [queries.SERVER, *["SELECT pg_sleep(1)", queries.SESSIONS] * LIVE_SAMPLES, queries.SERVER]
+    first, *samples, last = await json_values(session, pod, members.superuser, script, "postgres")
+    before, after = (msgspec.json.decode(value, type=queries.Server) for value in (first, last))
+    frame = Frame(time.time(), LIVE_SAMPLES)
+    for sample in samples:
+        charge(frame, msgspec.json.decode(sample, type=list[DatabaseSession]))
+    frame.state = after.state(frame.state.locks)
+    frame.counters["writes"] = after.writes - before.writes
+    frame.causes = diagnose(frame, None)
+    return report([frame], None, [], frame.end)
+
+
+def _with_history(answer: Report, entries: Sequence[Entry]) -> Report:
+    """Add the operator's changes. They know their author, so they are preferred to what the pod has noticed."""
+    began = (answer.incident.began if answer.incident else answer.at) - LEAD_TIME
+    start = min(began, answer.series[0].end) if answer.series else began
+    end = answer.series[-1].end if answer.series else answer.at
+    changes = [change for change in _changes(entries) if start <= change.at <= end]
+    before = [change for change in changes if began <= change.at <= answer.at]
+    causes = tuple(replace(cause, change=cause.related(before) or cause.change) for cause in answer.causes)
+    return replace(answer, causes=causes, changes=tuple(sorted([*answer.changes, *changes], key=lambda one: one.at)))
+
+
+def _changes(entries: Sequence[Entry]) -> Iterator[Change]:
+    for entry in entries:
+        if entry.causes and not entry.created:
+            yield Change(entry.began.timestamp(), entry.causes[0].origin.value, sentences.reason(entry))
+
+
+def _addressed(cause: Cause, name: str, member: str) -> Cause:
+    """Name the cluster in each command. A PID belongs to one member, which is named unless it is the primary."""
+    fixes = []
+    for fix in cause.fixes:
+        has_pid = fix.code.startswith(("pgherd cancel ", "pgherd terminate "))
+        fixes.append(named(replace(fix, code=f"{fix.code} --member {member}") if has_pid and member else fix, name))
+    return replace(cause, fixes=tuple(fixes))
