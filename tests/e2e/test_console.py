@@ -16,7 +16,18 @@ from platforms import Platform, eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e")]
 
-CLUSTER_PAGES = ("history", "recovery", "configuration", "access", "logs", "edit", "delete", "switchover")
+CLUSTER_PAGES = (
+    "performance",
+    "performance/advice",
+    "history",
+    "recovery",
+    "configuration",
+    "access",
+    "logs",
+    "edit",
+    "delete",
+    "switchover",
+)
 
 
 PICTURES = Path(__file__).resolve().parents[2] / "docs/pictures"

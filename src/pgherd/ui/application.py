@@ -44,6 +44,7 @@ from pgherd.ui.pages import (
     logs,
     operations,
     operator,
+    performance,
     recovery,
 )
 from pgherd.ui.pages.documentation import Reader
@@ -61,6 +62,10 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     ("/new", editor.new, "GET"),
     ("/new", editor.create, "POST"),
     (HERE, cluster.cluster, "GET"),
+    (f"{HERE}/performance", performance.performance, "GET"),
+    (f"{HERE}/performance/advice", performance.advice, "GET"),
+    (f"{HERE}/performance/session", performance.session, "GET"),
+    (f"{HERE}/performance/session", performance.session, "POST"),
     (f"{HERE}/history", cluster.history, "GET"),
     (f"{HERE}/recovery", recovery.recovery, "GET"),
     (f"{HERE}/recovery", recovery.restore, "POST"),

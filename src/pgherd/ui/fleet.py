@@ -46,7 +46,7 @@ FIX_MARKERS = ("To fix: ", "Cure: ")
 """Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
 _FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
 """Failures that are retried forever and do not go away by themselves."""
-_NEEDS_ATTENTION = NEEDS_ACTION | {Reason.FILLING, Reason.NOT_PROVED, Reason.DUMP_FAILED}
+_NEEDS_ATTENTION = NEEDS_ACTION | {Reason.FILLING, Reason.SLOW, Reason.NOT_PROVED, Reason.DUMP_FAILED}
 
 
 @dataclass(frozen=True)
@@ -142,6 +142,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
     without_members = conditions.get("Ready", {}).get("reason") in (Reason.NO_INSTANCES, Reason.HIBERNATED)
     checks = (
         ("Ready", "False", Health.CHANGING if creating else Health.FAILED),
+        ("Responsive", "False", Health.DEGRADED),
         ("ConfigurationValid", "False", Health.DEGRADED),
         ("Degraded", "True", Health.CHANGING if creating else Health.DEGRADED),
         ("DiskSpace", "False", Health.DEGRADED),

@@ -24,6 +24,7 @@ RIGHTS: Mapping[str, Right] = {
     "delete": Right("delete", POSTGRESQLS),
     "operate": Right("create", POSTGRES_OPERATIONS),
     "passwords": Right("list", SECRETS),
+    "sessions": Right("create", PODS, "exec"),
     "logs": Right("get", PODS, "log"),
 }
 """The permission that each action requires."""

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from datetime import UTC, datetime
 from typing import Any
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
+from pgdiagnosis import units
 from pgherd import __version__
 from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words
@@ -31,6 +33,8 @@ TEMPLATES.globals.update(
     readable=readable,
     in_words=in_words,
     span=span,
+    units=units,
+    moment=lambda timestamp: datetime.fromtimestamp(timestamp, UTC),
     address=address,
     assets=ADDRESS,
     version=__version__,

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from pgherd.client.views.overview import find, overview
+from pgherd.client.views.performance import read_incidents
+from pgherd.history.timeline import in_order
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history
 from pgherd.ui import fleet
@@ -43,14 +45,22 @@ async def cluster(request: PageRequest) -> Page:
 
 
 async def history(request: PageRequest) -> Page:
-    """Every change, the newest first."""
+    """Every change and incident, the newest first."""
     await find(request.session, request.key.name)
     entries = await read_history(request.kube, request.key)
+    may_ask = "sessions" not in (await request.offers()).missing
+    incidents = await read_incidents(request.session, request.key.name) if may_ask else []
     noticed = [entry for entry in entries if entry.noticed]
     pauses = [entry.paused for entry in noticed]
     return Page(
         "history.html",
-        {"key": request.key, "entries": entries[::-1], "noticed": noticed, "pauses": pauses},
+        {
+            "key": request.key,
+            "entries": entries[::-1],
+            "items": in_order(entries, incidents)[::-1],
+            "noticed": noticed,
+            "pauses": pauses,
+        },
         request.key,
         live=True,
     )

@@ -7,11 +7,11 @@ import time
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 
-from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
+from pgherd.client.views.log_lines import LogLine, follow, is_routine, last_lines, sources
 from pgherd.client.views.overview import find
 from pgherd.ui.page_request import Page, PageRequest
 
-TAIL = 300
+TAIL = 1000
 """Lines initially read from each pod."""
 AT_FIRST = 300
 """Lines initially shown. Each costs a slow browser half a millisecond."""
@@ -25,14 +25,19 @@ BEAT = 15.0
 
 @dataclass(frozen=True)
 class Filter:
-    """A log filter. ``level`` is warning or error, ``text`` ignores case, ``source`` is a pod. Empty matches all."""
+    """A log filter. ``text`` ignores case, and ``source`` is a pod. Empty matches all.
+
+    ``level`` is warning, error or all. By default, routine lines are hidden unless ``text`` asks for them.
+    """
 
     level: str = ""
     text: str = ""
     source: str = ""
 
     def fits(self, line: LogLine) -> bool:
-        bad_enough = not self.level or line.severity == "error" or line.severity == self.level
+        if not (self.level or self.text) and is_routine(line.text):
+            return False
+        bad_enough = self.level in ("", "all") or line.severity in ("error", self.level)
         return bad_enough and self.text.lower() in f"{line.source} {line.text}".lower()
 
     def of(self, lines: Iterable[LogLine]) -> list[LogLine]:
