@@ -1,4 +1,5 @@
-# A cluster with postgres_exporter as a sidecar, and a PodMonitor for the Prometheus operator.
+# pgherd's image serves the common metrics itself. For the others, or with the Spilo image:
+# a cluster with postgres_exporter as a sidecar, and a PodMonitor for the Prometheus operator.
 # When the cluster is running: pgherd psql acid-shop -c 'GRANT pg_monitor TO monitoring'
 apiVersion: acid.zalan.do/v1
 kind: postgresql
