@@ -60,7 +60,7 @@ class Fix(Struct, frozen=True, omit_defaults=True):
     database: str = ""
 
 
-class Cause(Struct, frozen=True, omit_defaults=True):
+class Cause(Struct, frozen=True):
     """One reason why sessions are held up.
 
     ``title`` names the cause without statement texts or changing figures, so it fits into a condition. ``sentence``

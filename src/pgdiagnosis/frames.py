@@ -107,7 +107,7 @@ class Pool(Struct, frozen=True, omit_defaults=True):
     servers: int = 0
 
 
-class State(Struct, omit_defaults=True):
+class State(Struct):
     """The server at the end of a frame.
 
     ``connection_limit`` excludes reserved connections. ``oldest`` holds the oldest snapshot. ``locks`` are the sessions

@@ -23,7 +23,7 @@ GAP = 30
 """Seconds without samples from which the areas are interrupted."""
 LABEL_DISTANCE = 30
 """Minimum distance between the labels of two changes."""
-_TICK_STEPS = (60, 300, 1800, 3600, 4 * 3600)
+_TICK_STEPS = (60, 120, 300, 600, 1800, 3600, 4 * 3600)
 
 
 @dataclass(frozen=True)

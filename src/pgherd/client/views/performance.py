@@ -89,7 +89,7 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     entries = await read_history(session.kube, Key(session.namespace, name))
     answer = _with_history(reports.get(member, Report()), entries)
     replica = "" if members.leader and member == members.leader.name else member
-    answer.causes = tuple(_addressed(cause, name, replica) for cause in answer.causes)
+    answer.causes = tuple(_addressed(cause, name, replica, is_past=bool(question.at)) for cause in answer.causes)
     return Performance(member, answer, [row.name for row in members.rows if row.name != member], note)
 
 
@@ -167,10 +167,12 @@ def _changes(entries: Sequence[Entry]) -> Iterator[Change]:
             yield Change(entry.began.timestamp(), entry.causes[0].origin.value, sentences.reason(entry))
 
 
-def _addressed(cause: Cause, name: str, member: str) -> Cause:
-    """Name the cluster in each command. A PID belongs to one member, which is named unless it is the primary."""
+def _addressed(cause: Cause, name: str, replica: str, *, is_past: bool) -> Cause:
+    """Name the cluster in each command. A PID is valid only on its member, and a past one may have been reused."""
     fixes = []
     for fix in cause.fixes:
-        has_pid = fix.code.startswith(("pgherd cancel ", "pgherd terminate "))
-        fixes.append(named(replace(fix, code=f"{fix.code} --member {member}") if has_pid and member else fix, name))
+        if not fix.code.startswith(("pgherd cancel ", "pgherd terminate ")):
+            fixes.append(named(fix, name))
+        elif not is_past:
+            fixes.append(named(replace(fix, code=f"{fix.code} --member {replica}") if replica else fix, name))
     return replace(cause, fixes=tuple(fixes))

@@ -27,7 +27,7 @@ async def performance(request: PageRequest) -> Page:
         try:
             shift = int(request.query("by")) if request.query("by") in STEPS else 0
             at = request.clock.read(request.query("at")) + timedelta(seconds=shift)
-        except PgherdError as error:
+        except (PgherdError, OverflowError) as error:
             problem = str(error)
     question = Question(at, seconds, request.query("member"))
     seen = await read_performance(request.session, request.key.name, question)
