@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 from dataclasses import dataclass
 from pathlib import Path
@@ -35,6 +36,7 @@ class RunOptions:
 
 def operate(invocation: Invocation, patience: float, options: RunOptions) -> None:
     """Run until a signal comes or leadership is lost."""
+    gc.set_threshold(700)  # Python 3.11's default: for a long-running process, memory matters more than startup
     set_up(debug=options.debug, as_json=log_form(os.environ))
     kubeconfig = str(invocation.chosen) if invocation.chosen else None
     if "outofcluster" in options.flags and not (
