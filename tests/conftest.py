@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 
@@ -20,6 +21,9 @@ for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # pytest-xdist would order the groups by their number of tests, which says little about their duration.
+    config.option.loadscopereorder = False
+    gc.set_threshold(20_000)
     config.addinivalue_line(
         "markers", "needs(*capabilities): runs only on platforms that offer these (tests/platforms.py)"
     )
@@ -35,16 +39,26 @@ def pytest_xdist_auto_num_workers() -> int:
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Keep groups on one worker, and run the longest tests first."""
+    for item in items:
+        _keep_group(item)
+    # The platforms of tests/e2e stop when a worker leaves that package. Short tests fill the end.
+    items.sort(key=lambda item: (item.path.parent.name != "e2e", item.get_closest_marker("cluster") is None))
+
+
+def _keep_group(item: pytest.Item) -> None:
     """Make pytest-xdist's groups work.
 
-    pytest-xdist 3.8 records a test's group in ``Item._nodeid``, which pytest 9.2 no longer reads. Without this hook,
-    each test of a group could run on a different worker and start its own platform.
+    pytest-xdist 3.8 records a test's group in ``Item._nodeid``, which pytest 9.2 no longer reads. Without this, each
+    test of a group could run on a different worker and start its own platform.
     """
-    for item in items:
-        noted = getattr(item, "_nodeid", item.nodeid)
-        if noted != item.nodeid:
-            from _pytest.nodeid import coerce_node_id
+    noted = getattr(item, "_nodeid", item.nodeid)
+    if noted != item.nodeid:
+        from _pytest.nodeid import coerce_node_id
 
-            item._id = coerce_node_id(noted)  # type: ignore[attr-defined]
-    # pytest-xdist runs the largest groups first. Other cluster tests follow, so that short tests fill the end.
-    items.sort(key=lambda item: item.get_closest_marker("cluster") is None)
+        item._id = coerce_node_id(noted)  # type: ignore[attr-defined]
+
+
+def pytest_collection_finish() -> None:
+    """Exempt the collected tests and imported modules from garbage collection, which would scan them repeatedly."""
+    gc.freeze()

@@ -96,7 +96,7 @@ def render(name: str, namespace: str, configuration: Mapping[str, Any], existing
     command = [str(program), "template", name, str(ROOT / "charts/pgherd"), "-n", namespace, "--values", "-"]
     done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False, timeout=120)
     assert done.returncode == 0, done.stderr
-    objects = [one for one in yaml.safe_load_all(done.stdout) if one and one["kind"] in RBAC_PATHS]
+    objects = [one for one in yaml.load_all(done.stdout, yaml.CSafeLoader) if one and one["kind"] in RBAC_PATHS]
     pods = configuration.get("kubernetes", {}).get("pod_service_account_name", POD_ACCOUNT)
     return Granted(name, pods, objects)
 

@@ -22,6 +22,8 @@ from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.crd import crds
 from pgherd.errors import Fault, ManifestError
 
+pytestmark = pytest.mark.xdist_group("api-real-api-server")
+
 GROUP = "/apis/acid.zalan.do/v1/namespaces/default"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 

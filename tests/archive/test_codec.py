@@ -13,6 +13,8 @@ from pgarchive.errors import ConfigurationError, Damaged
 from pgarchive.store import CHUNK
 from pgarchive.wal import open_archive
 
+pytestmark = pytest.mark.xdist_group("archive-codec")
+
 CONTENT = os.urandom(100_000) + b"The quick brown fox. " * 20_000 + bytes(3_000_000)
 PIECE = 70_000
 WALG = Path(__file__).parent / "walg" / "lz4-chain-pg17"

@@ -25,7 +25,7 @@ from pgarchive.names import SENTINEL_SUFFIX, BackupName
 from pgarchive.store import Store
 from pgarchive.verify import problems
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-interruptions")]
 
 OPTIONS = full.Options(threads=2, part_size=8 << 20)
 RESTORE = restore.Options(threads=2, sync=False)

@@ -18,6 +18,8 @@ from pgarchive.location import locate
 from pgarchive.store import open_store
 from scripted_store import NEEDS_CHECKSUM, Fault, ScriptedStore, lacks_checksum, moved
 
+pytestmark = pytest.mark.xdist_group("scripted-store")
+
 S3 = {"WALG_S3_PREFIX": "s3://bucket/path"}
 GOOGLE = {"WALG_GS_PREFIX": "gs://bucket/path"}
 AZURE = {"WALG_AZ_PREFIX": "azure://container/path", "AZURE_STORAGE_ACCOUNT": "account"}

@@ -18,7 +18,7 @@ from pgarchive.verify import problems
 from rotating_identities import LIVE, ROLE, TENANT, Identity, blobs, identity
 from scripted_store import Call, Fault, ScriptedStore, scripted_store
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-rotating-identities")]
 EXPIRED = Fault(403, "ExpiredToken", "The provided token has expired.")
 SMALL_PARTS = full.Options(threads=2, part_size=512 << 10)
 

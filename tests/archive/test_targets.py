@@ -26,7 +26,7 @@ from pgarchive.contents import Contents
 from pgarchive.full import Options
 from pgarchive.names import Segment, parse_lsn
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-targets")]
 
 KINDS = ("time", "lsn", "name", "transaction")
 TARGETS = 50 if ALL else 4

@@ -16,6 +16,8 @@ from pgarchive.store import Store, open_store
 from pgarchive.wal import WalArchive, open_archive, system_identifier
 from postgresql_server import binaries
 
+pytestmark = pytest.mark.xdist_group("archive-wal")
+
 WALG = Path(__file__).parent / "walg"
 ARCHIVES = {"lz4-chain-pg17": 17, "zstd-tablespace-pg18": 18, "lzma-remote-pg15": 15}
 FIRST = "000000010000000000000003"

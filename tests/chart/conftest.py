@@ -40,7 +40,7 @@ class Helm:
     def objects(self, values: dict[str, Any], *words: str) -> list[dict[str, Any]]:
         """Render the chart with these values, as the release ``demo`` of namespace ``operators``."""
         rendered = self("template", "demo", str(CHART), "-n", "operators", *self.given(values), *words)
-        return [one for one in yaml.safe_load_all(rendered) if one]
+        return [one for one in yaml.load_all(rendered, yaml.CSafeLoader) if one]
 
     def given(self, values: dict[str, Any]) -> list[str]:
         """Return the values as command-line arguments."""

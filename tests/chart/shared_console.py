@@ -150,7 +150,7 @@ def install(helm: Helm, place: Place, issuer: IssuerServer, more: Mapping[str, A
         **more,
     }
     helm("upgrade", "--install", "demo", str(CHART), "-n", NAMESPACE, "--create-namespace", *helm.given(values))
-    objects = yaml.safe_load_all(helm("get", "manifest", "demo", "-n", NAMESPACE))
+    objects = yaml.load_all(helm("get", "manifest", "demo", "-n", NAMESPACE), yaml.CSafeLoader)
     (deployment,) = (one for one in objects if (one["kind"], one["metadata"]["name"]) == ("Deployment", ACCOUNT))
     container: dict[str, Any] = deployment["spec"]["template"]["spec"]["containers"][0]
     return container

@@ -259,7 +259,7 @@ def test_the_operator_is_configured_as_before(helm: Helm, tmp_path: Path, name: 
     new = tmp_path / "new.yaml"
     new.write_text(done.stdout)
     release = "postgres-operator"
-    rendered = list(yaml.safe_load_all(helm("template", release, str(CHART), "-n", "db", "-f", str(new))))
+    rendered = list(yaml.load_all(helm("template", release, str(CHART), "-n", "db", "-f", str(new)), yaml.CSafeLoader))
     flat = target == "ConfigMap"
     (written,) = [one for one in rendered if one["kind"] == ("ConfigMap" if flat else "OperatorConfiguration")]
     assert written["metadata"]["name"] == release
@@ -280,7 +280,9 @@ def test_names_that_the_zalando_chart_built_from_templates(helm: Helm, tmp_path:
     old = {"podServiceAccount": {"name": ""}, "configKubernetes": {"watched_namespace": "{{ .Release.Namespace }}"}}
     new = tmp_path / "new.yaml"
     new.write_text(yaml.safe_dump(convert(old)[0]))
-    rendered = list(yaml.safe_load_all(helm("template", "postgres-operator", str(CHART), "-n", "db", "-f", str(new))))
+    rendered = list(
+        yaml.load_all(helm("template", "postgres-operator", str(CHART), "-n", "db", "-f", str(new)), yaml.CSafeLoader)
+    )
     named = {one["kind"] for one in rendered if one["metadata"]["name"] == "postgres-operator-pod"}
     assert named == {"ClusterRole", "PriorityClass"}
     assert "NetworkPolicy" not in {one["kind"] for one in rendered}, "it would cut off what the former operator reached"

@@ -24,7 +24,7 @@ def test_generated_files_are_up_to_date(helm_path: Path) -> None:
 
 def test_plain_manifests_allow_both_places_of_patroni_s_state() -> None:
     """Editing the ConfigMap does not change the roles, so they must allow both values of kubernetes_use_configmaps."""
-    objects = yaml.safe_load_all((ROOT / "manifests/operator.yaml").read_text())
+    objects = yaml.load_all((ROOT / "manifests/operator.yaml").read_text(), yaml.CSafeLoader)
     rights = granted(rule for one in objects for rule in one.get("rules", ()))
     assert {Right("", "endpoints", verb) for verb in ("create", "get", "patch")} <= rights
 
@@ -35,8 +35,8 @@ def test_kustomize_gives_every_object_once(kubectl_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     listed = yaml.safe_load((folder / "kustomization.yaml").read_text())["resources"]
     assert set(listed) == {path.name for path in folder.glob("*.yaml")} - {"kustomization.yaml", "values.yaml"}
-    written = [one for name in listed for one in yaml.safe_load_all((folder / name).read_text())]
-    built = list(yaml.safe_load_all(done.stdout))
+    written = [one for name in listed for one in yaml.load_all((folder / name).read_text(), yaml.CSafeLoader)]
+    built = list(yaml.load_all(done.stdout, yaml.CSafeLoader))
     assert sorted(map(as_text, built)) == sorted(map(as_text, written))
 
 
@@ -50,7 +50,7 @@ def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) ->
     command = [kubectl_path, "kustomize", "--load-restrictor=LoadRestrictionsNone", tmp_path / "mine"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    built = {one["kind"]: one for one in yaml.safe_load_all(done.stdout)}
+    built = {one["kind"]: one for one in yaml.load_all(done.stdout, yaml.CSafeLoader)}
     (container,) = built["Deployment"]["spec"]["template"]["spec"]["containers"]
     assert container["image"].startswith("registry.example/pgherd/operator:")
     assert built["ConfigMap"]["data"]["docker_image"] == "registry.example/pgherd/postgres:0.1.0"

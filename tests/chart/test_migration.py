@@ -218,7 +218,9 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
     assert at.server.call("POST", bindings, {"roleRef": bound, **place}).code == 201
     for crd in sorted((CHART / "crds").glob("*.yaml")):
         at.server.call(
-            "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", yaml.safe_load(crd.read_text())
+            "POST",
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+            yaml.load(crd.read_text(), yaml.CSafeLoader),
         )
     previous, new = tmp_path / "former.yaml", tmp_path / "settings.yaml"
     previous.write_text(yaml.safe_dump({"kind": "ConfigMap", **settings}))

@@ -374,7 +374,7 @@ def test_one_port(helm: Helm) -> None:
 
 
 def test_the_documented_policies_let_the_operator_in(helm: Helm) -> None:
-    policies = list(yaml.safe_load_all((ROOT / "examples/network-policies.yaml").read_text()))
+    policies = list(yaml.load_all((ROOT / "examples/network-policies.yaml").read_text(), yaml.CSafeLoader))
     assert {policy["kind"] for policy in policies} == {"NetworkPolicy"}
     for policy in policies:
         for version_of_kubernetes in KUBERNETES_VERSIONS:
@@ -405,7 +405,7 @@ def test_pod_monitors_select_members_and_poolers(helm: Helm) -> None:
 
 
 def test_the_crds_are_the_models() -> None:
-    found = {path.stem: yaml.safe_load(path.read_text()) for path in (CHART / "crds").glob("*.yaml")}
+    found = {path.stem: yaml.load(path.read_text(), yaml.CSafeLoader) for path in (CHART / "crds").glob("*.yaml")}
     assert found == {crd["spec"]["names"]["plural"]: crd for crd in crds()}
 
 

@@ -63,14 +63,16 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
     return run, effects
 
 
-@pytest.mark.parametrize("what", INTERRUPTIONS if EVERYTHING else tuple(FEW))
+@pytest.mark.parametrize("kinds", [(what,) for what in INTERRUPTIONS] if EVERYTHING else [tuple(FEW)], ids=", ".join)
 @pytest.mark.parametrize("name", SCENARIOS)
-async def test_interrupted_anywhere(platform: Stage, name: str, what: str) -> None:
+async def test_interrupted_anywhere(platform: Stage, name: str, kinds: tuple[str, ...]) -> None:
+    """Each interrupted run ends like the uninterrupted one, which all kinds of interruption share."""
     scenario = SCENARIOS[name]
     run, effects = await perform(platform, scenario)
     desired = run.picture()
     assert len(effects) > 1
-    for at in points(len(effects), what, name):
+    run.forget()
+    for what, at in [(kind, point) for kind in kinds for point in points(len(effects), kind, name)]:
         run, met = await perform(platform, scenario, what, at)
         where = f"{name}: {what} {at} ({met[at - 1] if at <= len(met) else 'not met'})"
         assert differences(run.picture(), desired) == [], where

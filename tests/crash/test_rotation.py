@@ -22,6 +22,8 @@ from crash.stage import NAME, Run, Stage, stage
 from crash.test_crash import EVERYTHING
 from postgresql_server import SUPERUSER_PASSWORD, running_server
 
+pytestmark = pytest.mark.xdist_group("crash-rotation")
+
 SECRET = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 
 

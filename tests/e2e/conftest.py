@@ -1,4 +1,7 @@
-"""Platforms that the tests of one worker share. Each test deletes the clusters that it creates."""
+"""Platforms that the tests of one worker share. Each test deletes the clusters that it creates.
+
+The platforms have package scope, because idle operators and clusters would take CPU from all later tests.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ def invariants() -> Iterator[None]:
     assert not broken_invariants()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def shared() -> Iterator[Platform]:
     """A Kubernetes and one operator, with finalizers."""
     with platform({"kubernetes": {"enable_finalizers": True}}) as made:
@@ -54,7 +57,7 @@ def shared() -> Iterator[Platform]:
         yield made
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def machine() -> Iterator[Platform]:
     """A separate platform for tests that kill or reconfigure it. Patroni's state is in Endpoints."""
     with platform({"kubernetes_use_configmaps": False, "kubernetes": {"enable_finalizers": True}}) as made:
@@ -73,7 +76,7 @@ def pair(machine: Platform) -> Cluster:
     return cluster
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def paper() -> Iterator[Platform]:
     """A platform for clusters without members, which cost no processes. It watches network policies."""
     with platform({"kubernetes": {"enable_network_policies": False}}) as made:
@@ -81,7 +84,7 @@ def paper() -> Iterator[Platform]:
         yield made
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def bare() -> Iterator[Platform]:
     """A platform whose operator has only the Zalando operator's ClusterRole. Event streams are installed."""
     names = {"master_dns_name_format": "{cluster}.{namespace}.{hostedzone}"}
@@ -92,7 +95,7 @@ def bare() -> Iterator[Platform]:
         yield made
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
     """Shared clusters of two members, by name. The first test creates one, and every test leaves it healthy."""
     made: dict[str, Cluster] = {}
@@ -102,7 +105,7 @@ def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
             if name not in made:
                 made[name] = Cluster(shared.api, name).create(patroni=SYNCHRONOUS)
         for name in names:
-            eventually(made[name].healthy, f"{name} is well")
+            eventually(made[name].healthy, f"{name} is healthy")
             eventually(lambda one=made[name]: one.ask("SELECT 1") == 1, f"the way to {name} is known on every node")
         return [made[name] for name in names]
 

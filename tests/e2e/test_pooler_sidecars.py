@@ -39,7 +39,7 @@ class Visitor(Client):
     """A client that reconnects for each transaction."""
 
     def _run(self) -> None:
-        while not self._stop.is_set():
+        while not self._stop.wait(0.02):
             try:
                 with login(self._cluster, "-pooler") as session:
                     session.execute("SELECT pg_current_xact_id()")

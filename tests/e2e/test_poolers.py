@@ -102,7 +102,7 @@ class Client:
     def _run(self) -> None:
         try:
             with login(self._cluster, "-pooler") as session:
-                while not self._stop.is_set():
+                while not self._stop.wait(0.005):
                     with session.transaction():
                         session.execute("SELECT pg_current_xact_id()")
                     self.done += 1

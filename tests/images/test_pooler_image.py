@@ -14,6 +14,8 @@ import pytest
 from images.containers import Container, Security, run
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
+pytestmark = pytest.mark.xdist_group("images-pooler-image")
+
 ENTRYPOINT = ("/usr/bin/tini", "--", "/bin/sh", "/entrypoint.sh")
 RESTRICTED = Security(user=54321, group=54321, read_only=True, may_gain=False)
 PASSWORD = "an 'odd' password"

@@ -17,7 +17,7 @@ from pgherd_instance.dumps import dump_files, dump_restore
 from postgresql_server import binaries
 from scripted_store import RESET, SLOW_DOWN, Fault, ScriptedStore, method, scripted_store
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("instance-dump-restore")]
 
 ROWS = 100_000
 TARGET_TIME = 1_766_000_000

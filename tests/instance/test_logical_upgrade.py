@@ -69,12 +69,12 @@ class Writer:
         while not self._stopped.is_set():
             try:
                 with psycopg.connect(self._conninfo, password=self._password, autocommit=True) as server:
-                    while not self._stopped.is_set():
+                    while not self._stopped.wait(0.005):
                         row = server.execute("INSERT INTO written DEFAULT VALUES RETURNING id").fetchone()
                         assert row is not None
                         self.committed.append(int(row[0]))
             except psycopg.Error:
-                time.sleep(0.01)
+                time.sleep(0.05)
 
 
 def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:

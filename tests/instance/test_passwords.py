@@ -12,6 +12,8 @@ from pgherd_instance.config.environment import Role
 from pgherd_instance.server import passwords
 from postgresql_server import Server, running_server
 
+pytestmark = pytest.mark.xdist_group("instance-passwords")
+
 
 @pytest.fixture(scope="module", params=[14, 18])
 def server(request: pytest.FixtureRequest) -> Iterator[Server]:

@@ -22,6 +22,8 @@ from pgherd_pooler.pgbouncer import whole_cpus
 from pooler_pod import PASSWORD, SETUP, pooler_pod
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
+pytestmark = pytest.mark.xdist_group("instance-pooler-gate")
+
 HOST = free_address()
 
 

@@ -12,6 +12,8 @@ from pgherd_instance.bootstrap import post_init
 from pgherd_instance.errors import InstanceError
 from postgresql_server import Server, running_server
 
+pytestmark = pytest.mark.xdist_group("instance-post-init")
+
 PEOPLE = "our 'people\" {0}"
 STATE = """
 SELECT oid::text || proname || proacl::text || prosrc FROM pg_proc

@@ -13,6 +13,8 @@ import pytest
 from pgherd_instance.token_login import pam_service
 from token_provider import Provider, token_provider
 
+pytestmark = pytest.mark.xdist_group("instance-token-login")
+
 TOKEN = "mira's & of=today"
 
 

@@ -23,6 +23,8 @@ from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.operations.steps import Failover
 from postgresql_server import free_port
 
+pytestmark = pytest.mark.xdist_group("patroni-client")
+
 SECONDS = 240
 
 

@@ -1,4 +1,4 @@
-"""Servers of several majors, one of each per test process."""
+"""One server for each of several major versions. The tests of one version run on one worker."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from postgresql_server import Server, running_server
 MAJORS = (14, 16, 18)
 
 
-@pytest.fixture(scope="session", params=MAJORS, ids=lambda major: f"pg{major}")
+@pytest.fixture(
+    scope="session",
+    params=[pytest.param(major, id=f"pg{major}", marks=pytest.mark.xdist_group(f"pg{major}")) for major in MAJORS],
+)
 def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     with running_server(request.param, {"shared_preload_libraries": "pg_stat_statements"}) as server:
         yield server
