@@ -7,11 +7,16 @@ import os
 import signal
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
 # `PGHERD_RANDOM=1 make test` draws new ones.
-settings.register_profile("unhurried", deadline=None, derandomize=not os.environ.get("PGHERD_RANDOM"))
+settings.register_profile(
+    "unhurried",
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    derandomize=not os.environ.get("PGHERD_RANDOM"),
+)
 settings.load_profile("unhurried")
 
 # Background jobs and nohup ignore these signals, and every program that a test starts would inherit that.

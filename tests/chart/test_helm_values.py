@@ -285,7 +285,7 @@ def test_names_that_the_zalando_chart_built_from_templates(helm: Helm, tmp_path:
     )
     named = {one["kind"] for one in rendered if one["metadata"]["name"] == "postgres-operator-pod"}
     assert named == {"ClusterRole", "PriorityClass"}
-    assert "NetworkPolicy" not in {one["kind"] for one in rendered}, "it would cut off what the former operator reached"
+    assert "NetworkPolicy" not in {one["kind"] for one in rendered}, "it would block the old operator's traffic"
     (config,) = [one["configuration"]["kubernetes"] for one in rendered if one["kind"] == "OperatorConfiguration"]
     assert config["pod_service_account_name"] == "postgres-operator-pod"
     assert config["watched_namespace"] == "db"

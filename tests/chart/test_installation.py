@@ -58,7 +58,7 @@ NOT_SEEN_HERE = {
     "patch deployments.apps": "the same",
     "delete deployments.apps": "the same",
     "create customresourcedefinitions.apiextensions.k8s.io": "Helm made them",
-    "get events": "an event that was said by a former process",
+    "get events": "an event that was said by a previous process",
     "patch events": "an event that comes again",
     "get secrets": "a Secret that was there before its cluster",
     "patch secrets": "labels and annotations that change",

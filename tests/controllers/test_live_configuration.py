@@ -155,7 +155,7 @@ async def test_one_with_faults_is_refused_as_a_whole_with_all_of_them(
         await until(lambda: live().docker_image == "two:2", "the fixed one is used")
         assert life.woken == 1
         if source is OBJECT:
-            await until(lambda: life.condition().get("status") == "True", "the condition is well again")
+            await until(lambda: life.condition().get("status") == "True", "the condition is healthy again")
 
 
 async def test_the_condition_is_written_once_and_not_again(life: Life) -> None:

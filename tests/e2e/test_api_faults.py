@@ -112,7 +112,7 @@ def test_younger_history(paper: LocalkubePlatform, bare: Cluster) -> None:
         file.unlink()
     shutil.copy(paper.home / "backup.sqlite", paper.home / "objects.sqlite")
     paper.localkube.start()
-    eventually(paper.answers, "localkube is back, with its former memory")
+    eventually(paper.answers, "localkube is back, with its previous memory")
     assert paper.api.find(forgotten.path) is None
     # The Lease may also have been reverted. The operator must not lead without it, so it exits and is restarted.
     assert "history" not in paper.api.get(path)["metadata"]["annotations"]

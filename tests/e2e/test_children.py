@@ -98,7 +98,7 @@ def test_definitions_are_brought_up_to_date_at_the_start(paper: Platform) -> Non
     paths = [f"{DEFINITIONS}/{one['metadata']['name']}" for one in crds()]
     ours = [applied(paper, path) for path in paths]
     for path in paths:
-        paper.api.merge(path, {"metadata": {"annotations": {APPLIED: "of a former version"}}})
+        paper.api.merge(path, {"metadata": {"annotations": {APPLIED: "of a previous version"}}})
     paper.operator.stop()
     paper.operator.start()
     eventually(lambda: [applied(paper, path) for path in paths] == ours, "they are ours again")

@@ -80,7 +80,7 @@ def made(place: Platform) -> Cluster:
 @pytest.fixture
 def shop(made: Cluster) -> Cluster:
     """Two members, as its manifest says."""
-    eventually(made.healthy, "it is well")
+    eventually(made.healthy, "it is healthy")
     return made
 
 

@@ -35,7 +35,7 @@ def test_pod_dies_and_may_restart(shared: Platform, two: Cluster) -> None:
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
         sampler.wait_for_primary(set(two.pods()))
         writer.progress()
-        eventually(two.healthy, "both members are well again")
+        eventually(two.healthy, "both members are healthy again")
         writer.progress()
         assert writer.lost() == set()
     assert sampler.two_primaries() == []
@@ -122,8 +122,8 @@ def test_patroni_alone_dies(shared: Platform, two: Cluster, victims: tuple[str, 
         assert len(chosen) >= len(victims)
         kill_at_once(chosen)
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
-        assert not old & set(shared.pids(dead)), "no process of the former run is left"
+        assert not old & set(shared.pids(dead)), "no process of the previous run is left"
         writer.progress()
-        eventually(two.healthy, "both members are well again")
+        eventually(two.healthy, "both members are healthy again")
         assert writer.lost() == set()
     assert sampler.two_primaries() == []

@@ -56,7 +56,7 @@ def spread(place: KubernetesPlatform) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(place: KubernetesPlatform, spread: Cluster) -> Cluster:
-    eventually(spread.healthy, "both members are well")
+    eventually(spread.healthy, "both members are healthy")
     nodes = {place.node_of(pod) for pod in spread.pods()}
     assert len(nodes) == 2, "anti-affinity keeps the members apart"
     return spread
@@ -99,7 +99,7 @@ def test_drain_moves_the_primary_first(
             eventually(lambda: primary in cluster.condition("Degraded").get("message", ""), "the status says who waits")
         finally:
             kubectl("uncordon", node)
-        eventually(cluster.healthy, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the previous primary is back as a replica")
         assert cluster.primary() == heir
         assert writer.lost() == set()
 
@@ -119,7 +119,7 @@ def test_node_loses_power(place: KubernetesPlatform, cluster: Cluster) -> None:
             )
         finally:
             hack("node", node, "on")
-        eventually(cluster.healthy, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the previous primary is back as a replica")
         writer.progress()
         assert writer.lost() == set()
     assert cluster.primary() == heir
@@ -177,7 +177,7 @@ def test_network_of_a_node_is_cut(place: KubernetesPlatform, cluster: Cluster) -
             assert neighbour.acknowledged == acknowledged, "nothing more is acknowledged there"
         finally:
             hack("node", node, "on")
-        eventually(cluster.healthy, "the former primary is back as a replica")
+        eventually(cluster.healthy, "the previous primary is back as a replica")
         writer.progress()
         assert writer.lost() | neighbour.lost() == set()
     assert sampler.two_primaries() == []

@@ -29,7 +29,7 @@ def test_restart_and_rebuild(two: Cluster) -> None:
     assert all(timestamp != before[name] for name, timestamp in started(two).items())
     rebuilt = ask(two, "Rebuild", "rebuild", member=replica)
     assert rebuilt["message"] == f"{replica} has a new copy and follows the leader"
-    eventually(two.healthy, "both members are well again")
+    eventually(two.healthy, "both members are healthy again")
 
 
 def test_a_failover_ends_the_time_without_a_leader(shared: Platform, two: Cluster) -> None:
@@ -63,7 +63,7 @@ def test_move_to_smaller_volumes(two: Cluster) -> None:
         assert moved["phase"] == "Succeeded", moved
         writer.progress()
         assert writer.lost() == set()
-    eventually(two.healthy, "both members are well")
+    eventually(two.healthy, "both members are healthy")
     after = claims(two)
     assert {size for _, size in after.values()} == {"900Mi"}
     assert not {uid for uid, _ in before.values()} & {uid for uid, _ in after.values()}

@@ -37,7 +37,7 @@ def restricted() -> Iterator[Platform]:
 def created(where: Platform, name: str, **spec: object) -> Iterator[Cluster]:
     cluster = Cluster(where.api, name).create(**spec)
     try:
-        eventually(cluster.healthy, "both members are well")
+        eventually(cluster.healthy, "both members are healthy")
         yield cluster
     finally:
         where.api.call("DELETE", cluster.path)
@@ -81,7 +81,7 @@ def test_a_namespace_that_enforces_the_standard(restricted: Platform, kubectl_pa
         eventually(
             lambda: primary in cluster.pods() and cluster.pods()[primary]["metadata"]["uid"] != uid, "it is recreated"
         )
-        eventually(cluster.healthy, "both members are well again")
+        eventually(cluster.healthy, "both members are healthy again")
         writer.progress()
         assert writer.lost() == set()
 

@@ -127,4 +127,4 @@ def test_a_pooler_that_died_is_named_until_it_is_back(shared: Platform, new_clus
         assert cluster.condition("Ready")["status"] == "True"
         assert answer(cluster, "-pooler") is None
     eventually(lambda: answer(cluster, "-pooler"), "the pooler lets in again")
-    eventually(lambda: cluster.condition("Degraded")["status"] == "False", "all is well")
+    eventually(lambda: cluster.condition("Degraded")["status"] == "False", "all is healthy")

@@ -216,7 +216,7 @@ def test_owner_references(bare: Platform, single: Cluster) -> None:
 
 def test_deletion_protection(bare: Platform, single: Cluster) -> None:
     """The objects left by a refused deletion are adopted again. Then all except Secrets and volumes are deleted."""
-    eventually(single.settled, "it is well")
+    eventually(single.settled, "it is healthy")
     bare.settings(
         kubernetes={
             "enable_finalizers": False,

@@ -37,7 +37,7 @@ RARE: Mapping[str, Mapping[str, str]] = {
 """Permissions for paths that no test takes, with the reason. Remove an entry once a test uses it."""
 
 BY_CHANCE: Mapping[str, Mapping[str, str]] = {
-    OPERATOR: {"get events": "an operator says again what a former one had said, and the event is still there"},
+    OPERATOR: {"get events": "an operator says again what a previous one had said, and the event is still there"},
     PODS: {
         "get configmaps": "Patroni looks again after an update that met another one's",
         "get endpoints": "the same",

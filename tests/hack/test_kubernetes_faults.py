@@ -86,7 +86,7 @@ def pod(api: Api) -> Iterator[Any]:
     yield api.get(POD)
     hack("node", NODE, "on")
     hack("component", NODE, "containerd", "on")
-    eventually(lambda: ready(api.get(f"/api/v1/nodes/{NODE}")), "the node is well again")
+    eventually(lambda: ready(api.get(f"/api/v1/nodes/{NODE}")), "the node is healthy again")
     api.call("DELETE", POD)
     eventually(lambda: api.find(POD) is None, "the pod is gone")
 

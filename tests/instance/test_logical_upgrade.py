@@ -136,11 +136,11 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
     assert "switching to the local copy" in second.log()
     wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
 
-    wait("the former version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
+    wait("the previous version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
     with Writer(first) as writer:
         wait("rows are written", lambda: writer.committed, first)
         assert upgrade(first, 2, "--back") == ""
-        wait("the former version serves", lambda: serves(first, SOURCE), *made)
+        wait("the previous version serves", lambda: serves(first, SOURCE), *made)
         previous = len(writer.committed)
         wait("writes go on", lambda: len(writer.committed) > previous, first)
     assert rows | set(writer.committed) <= {int(number) for number in first.sql("SELECT id FROM written").split()}
@@ -212,7 +212,7 @@ def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, com
     upgrade(pod, 1, "--go")
     wait("it is given up", lambda: report(pods, pod)["phase"] == "failed", pod)
     assert complaint in report(pods, pod)["message"]
-    wait("the former version serves", lambda: serves(pod, SOURCE), pod)
+    wait("the previous version serves", lambda: serves(pod, SOURCE), pod)
     wait("its slots are gone", lambda: pod.sql("SELECT count(*) FROM pg_replication_slots") == "0", pod)
 
 

@@ -136,7 +136,7 @@ def test_without_a_server_that_starts(pods: Pods) -> None:
     assert report(pods, second, "former-data") == {"version": str(MAJOR), "identifier": previous, "spare": "true"}
     repair(first.data.with_name(f"data_{previous}"))
     name_data(pods, "broken", previous)
-    wait("the former data serve", lambda: first.is_primary() and rows(first) == "0", *both)
+    wait("the previous data serve", lambda: first.is_primary() and rows(first) == "0", *both)
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "0", *both)
     assert (spare / "global/pg_control").exists()
     for pod in both:

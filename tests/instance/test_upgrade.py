@@ -138,7 +138,7 @@ def test_upgrade_and_back(pods: Pods) -> None:
     pods.api.call("PATCH", "configmaps/up-leader", {"metadata": {"annotations": {"failsafe": '{"up-0":""}'}}})
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
     pods.api.call("PATCH", "configmaps/up-config", annotations)
-    wait("the former version serves", lambda: serves(third, SOURCE), *made)
+    wait("the previous version serves", lambda: serves(third, SOURCE), *made)
     assert "failsafe" not in pods.api.call("GET", "configmaps/up-leader")["metadata"]["annotations"]
     for replica in (first, second):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, SOURCE), *made)
@@ -265,7 +265,7 @@ def test_the_others_went_on_without_the_upgraded_member(pods: Pods) -> None:
 
     first.variables = {**first.variables, "PGHERD_TEST_DEATH": ""}
     first.start()
-    wait("the former primary follows", lambda: follows(first, SOURCE), *both)
+    wait("the previous primary follows", lambda: follows(first, SOURCE), *both)
     assert serves(second, SOURCE)
     assert first.sql("SELECT n FROM since") == "1"
     assert report(pods, first)["phase"] == "failed"

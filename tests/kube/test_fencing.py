@@ -20,6 +20,8 @@ from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
 
 SHORT = {"duration": 4.0, "renew": 2.5, "retry": 0.2}
+PATIENT = {"duration": 120.0, "renew": 100.0, "retry": 3.0}
+"""For tests of the release, which gets only ``retry`` seconds. The Lease cannot expire during such a test."""
 PROCESS = f"""
 import asyncio, sys
 from pgherd.kube.client import connect
@@ -76,9 +78,10 @@ async def renewal(kube: Kube, namespace: str) -> str:
 
 async def test_one_of_two_leads_and_gives_the_lease_back_at_its_end(kube: Kube) -> None:
     namespace = await new_namespace(kube)
-    one = candidate(kube, namespace, "one")
+    one = candidate(kube, namespace, "one", **PATIENT)
     await until(lambda: one.leads)
-    two = candidate(kube, namespace, "two")
+    two = candidate(kube, namespace, "two", **PATIENT)
+    await until(lambda: bool(two.election.holder))
     await asyncio.sleep(1)
     assert (one.leads, two.leads) == (True, False)
     assert one.election.fence.holds
@@ -91,7 +94,7 @@ async def test_one_of_two_leads_and_gives_the_lease_back_at_its_end(kube: Kube) 
     assert not one.election.fence.holds
     await until(lambda: two.leads)
     handed_over = asyncio.get_running_loop().time() - start
-    assert handed_over < SHORT["duration"], "the lease was released before it expired"
+    assert handed_over < PATIENT["duration"] / 2, "the lease was released before it expired"
     lease = await kube.get(LEASES.at(namespace, "pgherd"))
     assert (lease.spec.holder_identity, lease.spec.lease_transitions) == ("two", 1)
     await two.stop()
@@ -194,7 +197,7 @@ async def test_work_that_ends_or_fails_gives_the_lease_back(kube: Kube) -> None:
     async def ends() -> None:
         return
 
-    settings = LeaseSettings(namespace, **SHORT)  # type: ignore[arg-type]
+    settings = LeaseSettings(namespace, **PATIENT)  # type: ignore[arg-type]
     with pytest.raises(RuntimeError, match="a bug"):
         await Election(kube, settings).run(fails)
     assert not await holder(kube, namespace)

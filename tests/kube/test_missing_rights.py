@@ -115,7 +115,8 @@ async def test_all_missing_rights_are_in_one_line(
     kinds = (CONFIG_MAPS, SECRETS)
     for resource, verb in zip(kinds, ("list", "watch"), strict=True):
         local.faults.add("status", verb=verb, resource=resource.name, code=403, times=0)
-    async with caches_of(local_kube, Scope((namespace,), kinds)) as (caches, _):
+    # Refusals are collected for eight times the first backoff. The brisk one is too short for a busy machine.
+    async with caches_of(local_kube, Scope((namespace,), kinds), replace(BRISK, first_backoff=0.75)) as (caches, _):
         await caches.synced()
         await until(lambda: any("may not list" in message for message in caplog.messages))
     (line,) = [message for message in caplog.messages if "403" in message or "may not list" in message]

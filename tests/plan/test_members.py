@@ -90,7 +90,7 @@ def test_a_decrease_reaches_the_primary_first() -> None:
 
 
 def test_a_decrease_follows_the_rolling_update() -> None:
-    """A pod that is recreated meanwhile takes the former value from its primary."""
+    """A pod that is recreated meanwhile takes the previous value from its primary."""
     less, old = {"pending": LESS}, {"template": PREVIOUS}
     assert members(LEADER.but(**less, **old), REPLICA.but(**less))[0].startswith("switch over from acid-demo-0 ")
     assert members(REPLICA.but(**less, **old), LEADER.but(**less))[0].startswith("recreate Pod/acid-demo-0 ")

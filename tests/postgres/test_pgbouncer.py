@@ -38,6 +38,8 @@ from postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 
 PASSWORD = Secret('an "odd" password\\')
 
+pytestmark = pytest.mark.xdist_group("pgbouncer")
+
 
 @pytest.fixture(scope="module", params=[14, 18], ids=lambda major: f"pg{major}")
 def encrypted(request: pytest.FixtureRequest) -> Iterator[Server]:

@@ -221,7 +221,7 @@ class Election:
                     except Conflict:  # one of our own writes was still in flight
                         lease = await self._lock.read()
         except (PgherdError, TimeoutError) as error:
-            logger.info("%s: could not be released and will expire: %s", self._lock, error)
+            logger.info("%s: could not be released and will expire: %s", self._lock, str(error) or "no response")
 
     def _hold(self, lease: Lease, sent: float) -> None:
         self._saw(lease)
