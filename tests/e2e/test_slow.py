@@ -78,6 +78,10 @@ def test_a_pod_without_a_sampler_is_watched(shared: Platform, new_cluster: Calla
     with contextlib.ExitStack() as stack:
         block(cluster, stack)
         answer = json.loads(pgherd(shared, "slow", cluster.name, "-o", "json"))
+        waiter = str(answer["state"]["locks"][-1]["pid"])
+        assert "statement cancelled" in pgherd(shared, "cancel", cluster.name, waiter, "--yes")
     assert [cause["cause"] for cause in answer["causes"]] == ["IdleTransaction"]
     assert "has no samples" in answer["note"]
     assert not cluster.condition("Responsive")
+    cluster.connect().execute("CREATE INDEX a ON stock (items); CREATE INDEX b ON stock (items)").connection.close()
+    assert "DROP INDEX CONCURRENTLY public.b;" in pgherd(shared, "advise", cluster.name)

@@ -56,8 +56,10 @@ async def json_values(session: Session, pod: str, user: str, queries: Sequence[s
     )
     variables = [f"PGOPTIONS={settings}", "PGAPPNAME=pgherd", "PGCLIENTENCODING=UTF8"]
     argv = ["env", *variables, "psql", "-XAtq0", "-v", "ON_ERROR_STOP=1", "-U", user, "-d", conninfo(database)]
-    argv += [word for query in queries for word in ("-c", query)]
-    done = await execute(session.kube, PODS.at(session.namespace, pod), Command(argv, CONTAINER, reads=True))
+    # Arguments travel in the URL, whose length is limited. The script quits, because old API servers cannot send EOF.
+    script = "".join(f"{query};\n" for query in queries) + "\\q\n"
+    command = Command(argv, CONTAINER, stdin=script.encode(), reads=True, keeps_input=True)
+    done = await execute(session.kube, PODS.at(session.namespace, pod), command)
     if done.exit_code:
         raise PgherdError(f"psql in {pod}: {done.stderr.decode('utf-8', 'replace').strip()}")
     return [value.decode(errors="replace").encode() for value in done.stdout.split(b"\0") if value.strip()]
