@@ -1,0 +1,72 @@
+"""Record of acknowledged rows, and the rules for which of them a database must contain.
+
+A row may be missing only after a command has announced that it replaces the data (:meth:`Ledger.replace`). Rows without
+an acknowledgement are ignored, because either outcome is correct. Times are Unix times, comparable with the archive's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True)
+class Write:
+    sent: float
+    acknowledged: float
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """Content of a copy of the data: all of ``present``, any of ``uncertain``, and no other acknowledged row."""
+
+    time: float
+    present: frozenset[int]
+    uncertain: frozenset[int]
+
+
+@dataclass
+class Ledger:
+    """Rows are numbered in the order of their writes. The application's thread adds to ``writes`` at any time."""
+
+    writes: dict[int, Write] = field(default_factory=dict)
+    discarded: set[int] = field(default_factory=set)
+
+    def expected(self) -> frozenset[int]:
+        """Rows that the current data must contain. Call this before reading the table."""
+        return frozenset(self.writes.copy()) - self.discarded
+
+    def snapshot(self, begin: float, end: float) -> Snapshot:
+        """Describe a copy of the current data that was taken at some time between ``begin`` and ``end``."""
+        writes = {row: write for row, write in self.writes.copy().items() if row not in self.discarded}
+        present = frozenset(row for row, write in writes.items() if write.acknowledged < begin)
+        return Snapshot(begin, present, frozenset(row for row, write in writes.items() if write.sent <= end) - present)
+
+    def check_current(self, expected: Set[int], found: Set[int]) -> None:
+        assert not expected - found, f"acknowledged rows are lost: {ranges(expected - found)}"
+        assert not found & self.discarded, f"discarded rows are back: {ranges(found & self.discarded)}"
+
+    def check_copy(self, snapshot: Snapshot, found: Set[int], recent: Set[int] = frozenset()) -> None:
+        """Check a copy of the data. It may also contain the ``recent`` rows."""
+        assert not snapshot.present - found, f"the copy lacks rows: {ranges(snapshot.present - found)}"
+        surplus = (found & self.writes.copy().keys()) - snapshot.present - snapshot.uncertain - recent
+        assert not surplus, f"the copy has rows from another time: {ranges(surplus)}"
+
+    def replace(self, snapshot: Snapshot, during: Snapshot, expected: Set[int], found: Set[int]) -> None:
+        """Accept that a command replaced the data with ``snapshot``. ``during`` describes the time of the command.
+
+        Writes go to the old data until one instant and to the new data afterwards. So once a row of that time has
+        survived, all later ones must too.
+        """
+        recent = expected - during.present
+        self.check_copy(snapshot, found, self.writes.copy().keys() - during.present - self.discarded)
+        certain = (recent - during.uncertain) | ((recent & found) - snapshot.uncertain - snapshot.present)
+        lost = {row for row in recent - found if certain and row >= min(certain)}
+        assert not lost, f"rows written to the new data are lost: {ranges(lost)}"
+        self.discarded = (self.discarded | expected) - found
+
+
+def ranges(rows: Set[int]) -> str:
+    """Format numbers as ``1-4, 9``."""
+    starts, ends = (sorted(row for row in rows if row + step not in rows) for step in (-1, 1))
+    return ", ".join(str(start) if start == end else f"{start}-{end}" for start, end in zip(starts, ends, strict=True))

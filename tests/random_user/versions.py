@@ -1,0 +1,44 @@
+"""Runs a platform with the last release of pgherd or with this checkout."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import yaml
+
+from localkube_platform import LocalkubePlatform
+from platforms import eventually
+
+RELEASE = "30bddb0"
+ROOT = Path(__file__).parents[2]
+CHECKOUT = ROOT / "src"
+
+
+def release(directory: Path) -> Path:
+    """Unpack the source of the release from Git, and return its directory."""
+    archive = subprocess.run(["git", "archive", RELEASE, "src"], cwd=ROOT, capture_output=True, check=True).stdout
+    with tarfile.open(fileobj=io.BytesIO(archive)) as source:
+        source.extractall(directory, filter="data")
+    subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
+    return directory / "src"
+
+
+def install(machine: LocalkubePlatform, source: Path) -> None:
+    """Restart the operator from ``source``. Pods that start later use it too; running pods are not touched."""
+    path = {"PYTHONPATH": str(source)}
+    question = "import json, pgherd.cli.local.home as home; print(json.dumps(home.IMAGES))"
+    images = subprocess.check_output([sys.executable, "-c", question], env={**os.environ, **path})
+    machine.operator.stop()
+    machine.kill_control_plane()
+    (machine.home / "images.yaml").write_text(yaml.safe_dump({"images": json.loads(images)}))
+    for process in (machine.localkube, machine.operator):
+        process.environment = {**process.environment, **path}
+    machine.start_control_plane()
+    eventually(machine.answers, "the API server answers")
+    machine.operator.start()
