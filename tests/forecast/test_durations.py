@@ -39,3 +39,8 @@ def test_writes_pause_for_a_part_of_a_step() -> None:
     assert known == Durations({"Switchover": 12.0}, {"Switchover": 1.9})
     assert ahead(known, **LARGER).write_pause == 1.9
     assert ahead(**LARGER).write_pause == 2
+
+
+def test_the_time_of_a_scale_down_is_not_charged_to_other_applied_objects() -> None:
+    annotated = {"spec": {"serviceAnnotations": {"stage": "test"}}, "was": {}}
+    assert 0 < ahead(Durations({"Apply": 19.0}), **annotated).seconds == ahead(**annotated).seconds

@@ -206,6 +206,9 @@ def test_data_that_have_more_than_the_present_ones_wait_for_a_person(previous: s
     assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in waits
     (held,) = version(members, **around)
     assert "To fix: pgherd upgrade acid-demo --confirm, or --back" in held
+    check = operation("Upgrade", NAME, to="18", check="true")
+    (refused,) = lines(plan(members, spec=WAS, was=WAS, extra=[check]), "operations")
+    assert f"Failed on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
 
 
 def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None:
@@ -224,7 +227,7 @@ def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None
 
 def test_the_data_from_before_an_upgrade_is_removed_after_a_week() -> None:
     noted = {"annotations": {"last-major-upgrade-success": "2026-02-01T12:00:00Z"}}
-    for previous, goes in (("16", 1), ("17", 0)):
+    for previous, goes in (("16", 1), ("17", 0), ("18", 0)):
         made = version([LEADER, keeps(REPLICA, previous)], metadata=noted)
         assert len([line for line in made if "confirm" in line]) == goes
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 from dataclasses import dataclass
+from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
@@ -26,6 +27,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
+from pgherd.plan.operations.version import FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
 """Seconds to wait for the operator to create the upgrade operation."""
@@ -51,6 +53,10 @@ class Target:
     def arguments(self, **others: str) -> dict[str, str]:
         """Arguments of the Upgrade operation."""
         return {"to": self.version, **({"strategy": "logical"} if self.logical else {}), **others}
+
+    def patch(self) -> dict[str, Any]:
+        """The change to the manifest. It also permits another attempt after a failure or a rollback."""
+        return {"metadata": {"annotations": {FAILED_AT: None}}, "spec": {"postgresql": {"version": self.version}}}
 
 
 async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
@@ -82,7 +88,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
 async def _preview(session: Session, name: str, target: Target) -> None:
     """Print the steps and the write pause. A failed forecast does not block the upgrade."""
     scenario = Scenario(
-        patch={"spec": {"postgresql": {"version": target.version}}},
+        patch=target.patch(),
         operation=requests.as_operation(requests.operation_manifest(session, name, "Upgrade", target.arguments()))
         if target.logical
         else None,
@@ -105,8 +111,7 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
     if target.logical:
         # Created first, so that the operator does not create its own. It waits for the new version.
         await requests.request(session, name, requests.operation_manifest(session, name, "Upgrade", target.arguments()))
-    patch = {"spec": {"postgresql": {"version": target.version}}}
-    await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
+    await session.kube.patch(POSTGRESQLS.at(session.namespace, name), target.patch())
     loop = asyncio.get_running_loop()
     deadline = loop.time() + TAKEN_UP_WITHIN
     while loop.time() < deadline:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
-from pgherd.plan.steps import RecreatePod, Step
+from pgherd.plan.steps import Impact, RecreatePod, Step
 
 Seconds = Mapping[str, float]
 """Class name of a step → seconds."""
@@ -59,7 +59,9 @@ class Durations:
 
     def seconds_of(self, step: Step) -> float:
         """Return the seconds until the next step can start."""
-        return self.of_kind(_kind(step))
+        kind = _kind(step)
+        # An Apply that removes a member is measured. That says nothing about one that changes a CronJob.
+        return ONE_REQUEST if step.impact is Impact.NONE and kind not in DEFAULTS else self.of_kind(kind)
 
     def of_kind(self, kind: str) -> float:
         """Return the duration of a kind of step, in seconds."""

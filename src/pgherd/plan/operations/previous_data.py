@@ -28,7 +28,7 @@ def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) ->
     """
     for instance in cluster.observed.instances:
         previous = previous_data(instance)
-        if previous is not None and not (newer_only and _is_older(cluster, previous.version)):
+        if previous is not None and not (newer_only and is_older(cluster, previous.version)):
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""
@@ -47,6 +47,7 @@ def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFor
             )
 
 
-def _is_older(cluster: Cluster, version: str) -> bool:
+def is_older(cluster: Cluster, version: str) -> bool:
+    """True if data of this version is from before an upgrade, so it has no rows that the current data lacks."""
     present = cluster.context.server_version
     return version.isdecimal() and bool(present) and int(version) < int(present)

@@ -124,8 +124,8 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending("there is no healthy primary")
     if leader.member is not None and leader.member.role is MemberRole.STANDBY_LEADER:
         return pending("the cluster is a standby until it is promoted", recheck=False)
-    if not only_check and (kept := kept_already(cluster, "upgrade", newer_only=True)):
-        return pending(kept, recheck=False)
+    if kept := kept_already(cluster, "upgrade", newer_only=True):
+        return failed(kept) if only_check else pending(kept, recheck=False)
     waits = not only_check and not is_logical(operation)
     held = held_until_window(cluster, "upgrade", "the upgrade") if waits else None
     if held is not None:
