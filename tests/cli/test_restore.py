@@ -29,6 +29,8 @@ SOURCE = {
         "postgresql": {"version": "18"},
         "clone": {"cluster": "its-own-source"},
         "enableLogicalBackup": True,
+        "connectionPooler": {"mode": "session"},
+        "hibernated": True,
         "enableMasterLoadBalancer": True,
         "masterServiceAnnotations": {"external-dns.alpha.kubernetes.io/hostname": "shop.example.org"},
     },

@@ -16,12 +16,14 @@ from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
-    "clone", "standby", "streams", "enableLogicalBackup", "enableConnectionPooler", "enableReplicaConnectionPooler",
+    "clone", "standby", "hibernated", "streams", "enableLogicalBackup",
+    "connectionPooler", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
 )  # fmt: skip
 """Fields that only the source may have.
 
 Its annotations would give the copy its DNS names and some of its clients. Its streams would publish events twice.
+The section ``connectionPooler`` alone is enough to start a pooler.
 """
 LOAD_BALANCERS = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
 """Disabled in the copy: without the source's annotations, a load balancer might be public."""
