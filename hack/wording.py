@@ -37,7 +37,7 @@ ALLOWED = re.compile(
 )
 
 SKIPPED = re.compile(
-    r"hack/wording\.py|tests/hack/test_wording\.py|tests/(faults|random_user)/|.*/vendor/"
+    r"hack/wording\.py|tests/hack/test_wording\.py|.*/vendor/"
     r"|.*(\.lock|programs\.json|requirements\.txt)$"
 )
 """This check itself, third-party files, and files of checksums."""

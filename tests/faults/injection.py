@@ -1,4 +1,4 @@
-"""Faults done to a running cluster of localkube, each until its time is over."""
+"""Injects faults into a running cluster on localkube."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from localkube_platform import LocalkubePlatform
 from platforms import eventually, kill_at_once, signal_all
 
 WORKS, RESTS = 0.05, 0.15
-"""Seconds of a pod that is slow."""
+"""Seconds for which a slow pod runs, and then is suspended."""
 
 
 class Injection:
-    """``rules`` stand in the API server, which forgets them when it is killed."""
+    """``rules`` are the active fault rules. The API server forgets them when it is killed."""
 
     def __init__(self, machine: LocalkubePlatform, cluster: Cluster) -> None:
         self.machine, self.cluster = machine, cluster
         self.rules: list[dict[str, Any]] = []
 
     def begin(self, kind: str, pod: str) -> AbstractContextManager[None]:
-        """The fault, to be entered; it ends with the block."""
+        """Return a context manager that keeps the fault active during its block."""
         ways: dict[str, Callable[[str], AbstractContextManager[None]]] = {
             KILL: self._killed,
             STOP: self._stopped,
@@ -63,7 +63,7 @@ class Injection:
 
     @contextlib.contextmanager
     def _isolated(self, pod: str) -> Iterator[None]:
-        """Its calls to the API server end without an answer; what sends or receives its WAL stands still."""
+        """Cut the pod's requests to the API server, and suspend its replication."""
         replication = self._processes(pod, "walsender", "walreceiver")
         with self._rule(action="cut-before", pod=pod, times=0), self._still(replication):
             yield

@@ -1,4 +1,4 @@
-"""What goes wrong, and when: made from a seed, so that what was found once can be had again."""
+"""Schedules of faults. A seed determines each one, so that a failure can be repeated."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from dataclasses import dataclass
 KILL = "kill"
 """All processes of a pod die at once, and stay dead for a while."""
 STOP = "stop"
-"""The pod is deleted in good order."""
+"""The pod is deleted gracefully."""
 FREEZE = "freeze"
-"""All processes of a pod stand still."""
+"""All processes of a pod are suspended."""
 STUCK = "stuck"
-"""Patroni alone stands still; its PostgreSQL goes on."""
+"""Patroni is suspended; its PostgreSQL keeps running."""
 ISOLATE = "isolate"
 """The member reaches neither the API server nor, by replication, another member; clients reach it."""
 SLOW = "slow"
 """The pod runs for a quarter of the time."""
 FULL = "full disk"
 OUTAGE = "API outage"
-"""The API server and all controllers are dead. No node starts a pod again meanwhile."""
+"""The API server and all controllers are dead. Nodes restart no pods meanwhile."""
 
 KINDS = (KILL, STOP, FREEZE, STUCK, ISOLATE, SLOW, FULL, OUTAGE)
 PRIMARY, REPLICA = "primary", "replica"
@@ -32,7 +32,7 @@ MODES = {"synchronous": SYNCHRONOUS, "quorum": QUORUM, "asynchronous": ASYNCHRON
 
 @dataclass(frozen=True)
 class Fault:
-    """``seconds``: how long it lasts; ``pause``: until the next one begins, which may be before this one ends."""
+    """A fault lasts ``seconds``. The next one begins after ``pause`` seconds, so they can overlap."""
 
     kind: str
     victim: str
@@ -42,7 +42,7 @@ class Fault:
 
 @dataclass(frozen=True)
 class Schedule:
-    """``mode``: a word of :data:`MODES`; ``failsafe``: Patroni's. The operator may die at each fault."""
+    """``mode`` is a key of :data:`MODES`, and ``failsafe`` is Patroni's. The operator may be killed at each fault."""
 
     seed: int
     mode: str
@@ -57,13 +57,13 @@ class Schedule:
 
 
 def schedule(seed: int) -> Schedule:
-    """Three to five faults. The modes take turns."""
+    """Choose three to five faults. Consecutive seeds cycle through the modes."""
     chance = random.Random(seed)
     faults = []
     for _ in range(chance.randint(3, 5)):
         kind = chance.choice(KINDS)
         seconds = round(chance.uniform(1, 30), 1)
-        # While there is no API server nobody can be asked who leads, so nothing else begins.
+        # Without an API server the primary is unknown, so no other fault begins.
         pause = seconds if kind == OUTAGE else round(chance.uniform(0, 40), 1)
         faults.append(Fault(kind, chance.choice((PRIMARY, PRIMARY, REPLICA)), seconds, pause))
     mode = tuple(MODES)[seed % len(MODES)]

@@ -1,8 +1,7 @@
-"""``make soak``: one schedule of faults after the other, until somebody ends it; docs/develop/soak.md has the sum.
+"""Runs schedules of faults until it is interrupted, and adds their results to docs/develop/soak.md.
 
-It may be ended at any time, and several may run: each takes the next seed from the page and adds its result there.
-``python tests/faults/soak.py SEED...`` does only these, once more, and leaves the page alone. Where a schedule ended
-otherwise than it should, everything that the machine of the test had (logs, objects, data of the members) is kept in
+Several of these programs may run at once: each takes the next seed from the page. ``python tests/faults/soak.py
+SEED...`` repeats these seeds and leaves the page unchanged. After a failure, the logs, objects and volumes are kept in
 ``build/soak/SEED``.
 """
 
@@ -31,7 +30,7 @@ ROW = "| {} | {} | {} | {} | {} | {:.0f} s | {:.0f} s |"
 
 
 def change(edit: Callable[[str], str]) -> str:
-    """The page as it was before. Others that change it wait."""
+    """Edit the page under a lock, and return its previous text."""
     with PAGE.open("r+") as page:
         fcntl.flock(page, fcntl.LOCK_EX)
         text = page.read()
@@ -51,7 +50,7 @@ def take_seed() -> int:
 
 
 def with_result(text: str, result: Result) -> str:
-    """The page with one schedule more in the row of its mode, and its seed among the failed ones if it is one."""
+    """Add a schedule to the row of its mode and, if it failed, to the list at the end of the page."""
     mode = result.schedule.mode
     row = re.search(rf"^\| {mode} \|(.*)\|$", text, re.MULTILINE)
     assert row, f"{PAGE} has no row for {mode}"
@@ -72,13 +71,13 @@ def with_result(text: str, result: Result) -> str:
 
 
 def keep(home: Path, seed: int) -> None:
-    """Files of running members change meanwhile, so some may be missing or torn."""
+    """Copy the platform's files. The members still run, so some files may be missing or incomplete."""
     KEPT.mkdir(parents=True, exist_ok=True)
     subprocess.run(["cp", "-a", home, KEPT / str(seed)], capture_output=True, check=False)
 
 
 def seeds() -> Iterator[tuple[int, bool]]:
-    """(seed, whether the page gets its result)."""
+    """Yield each seed, and True if its result belongs on the page."""
     if chosen := sys.argv[1:]:
         yield from ((int(seed), False) for seed in chosen)
         return
@@ -101,7 +100,7 @@ def main() -> None:
                 keep(machine.home, seed)
             if counts:
                 change(lambda text, result=result: with_result(text, result))
-            said = "; ".join(result.complaints()) or "well"
+            said = "; ".join(result.complaints()) or "passed"
             print(  # noqa: T201
                 f"  {result.acknowledged} commits, {result.lost} lost, gap {result.longest_gap:.0f} s, "
                 f"recovery {result.recovery:.0f} s: {said}",

@@ -1,4 +1,4 @@
-"""One schedule of faults done to a new cluster of three, with clients that notice what is lost."""
+"""Runs one schedule of faults on a new cluster of three members, with clients that detect lost commits."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ SMALL = {"max_wal_size": "96MB", "min_wal_size": "32MB", "shared_buffers": "32MB
 
 @dataclass
 class Result:
-    """``recovery``: seconds from the end of the last fault until everything was well, without a person."""
+    """``recovery`` is the time in seconds from the end of the last fault until the cluster was healthy."""
 
     schedule: Schedule
     acknowledged: int = 0
@@ -29,7 +29,7 @@ class Result:
     broken: list[str] = field(default_factory=list)
 
     def complaints(self) -> list[str]:
-        """What must not be; with asynchronous replication some loss is what was asked for."""
+        """Return the broken promises. Asynchronous replication does not promise to keep every commit."""
         lost = (
             [f"{self.lost} acknowledged commits are lost"] if self.lost and self.schedule.mode != "asynchronous" else []
         )
@@ -37,7 +37,7 @@ class Result:
 
 
 def carry_out(machine: LocalkubePlatform, schedule: Schedule) -> Result:
-    """Makes a cluster of its own and deletes it. An AssertionError while it heals becomes part of the result."""
+    """Create a cluster, run the schedule, and delete the cluster. A failed recovery is part of the result."""
     result = Result(schedule)
     patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe}
     cluster = Cluster(machine.api, f"acid-{schedule.seed}").create(
@@ -58,9 +58,9 @@ def carry_out(machine: LocalkubePlatform, schedule: Schedule) -> Result:
         _disturb(machine, cluster, schedule)
         begin = time.monotonic()
         try:
-            _wait_until_well(cluster, clients, synchronous=schedule.mode != "asynchronous")
+            _wait_until_healthy(cluster, clients, synchronous=schedule.mode != "asynchronous")
         except AssertionError as error:
-            result.broken.append(f"it did not get well by itself: {error}")
+            result.broken.append(f"it did not recover: {error}")
         result.recovery = time.monotonic() - begin
     with contextlib.suppress(AssertionError), eventually(cluster.connect, "a client gets in") as session:
         result.lost = sum(client.lost(session) for client in clients)
@@ -77,9 +77,9 @@ def _disturb(machine: LocalkubePlatform, cluster: Cluster, schedule: Schedule) -
     """Begin and end each fault at its time."""
     injection, standing = Injection(machine, cluster), list[tuple[float, contextlib.ExitStack]]()
 
-    def end_those_until(moment: float) -> None:
+    def end_those_until(deadline: float) -> None:
         for end, fault in sorted(standing, key=lambda pair: pair[0]):
-            if end <= moment:
+            if end <= deadline:
                 time.sleep(max(0.0, end - time.monotonic()))
                 standing.remove((end, fault))
                 fault.close()
@@ -107,7 +107,7 @@ def _victim(cluster: Cluster, fault: Fault, primary: str) -> str:
     return primary if fault.victim == PRIMARY else next(name for name in sorted(cluster.pods()) if name != primary)
 
 
-def _wait_until_well(cluster: Cluster, clients: list[Workload], *, synchronous: bool) -> None:
+def _wait_until_healthy(cluster: Cluster, clients: list[Workload], *, synchronous: bool) -> None:
     cluster.wait_settled(members=MEMBERS)
     if synchronous:
         eventually(cluster.synchronous, "a replica is synchronous again")

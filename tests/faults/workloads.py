@@ -1,11 +1,11 @@
-"""Clients that know each commit which was acknowledged to them, and can tell whether it is still there.
+"""Clients that record their acknowledged commits, and can count the lost ones.
 
-Each has one session at a time, through the cluster's master service, and connects again for ever. What happened to a
-transaction whose answer never came is not known, and either is right.
+Each has one session at a time, through the cluster's master service, and always reconnects. A transaction without
+an answer may or may not be committed.
 
-* **Append** writes rows: each acknowledged one has to be there.
-* **Bank** moves money between accounts: the sum never changes, and each acknowledged transfer has to be there.
-* **Register** writes one value after another into one row, and reads it: it never goes back behind an acknowledged one.
+* **Append** writes rows: each acknowledged one must exist.
+* **Bank** moves money between accounts: the sum never changes, and each acknowledged transfer must exist.
+* **Register** writes increasing values into one row: a read never returns less than an acknowledged value.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ PAUSE = 0.05
 
 
 class Workload(ABC):
-    """``errors`` are those that clients have to live with; ``broken`` may never happen, whatever the mode."""
+    """``errors`` are failures that clients must expect. ``broken`` lists results that are wrong in every mode."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.acknowledged: set[int] = set()
@@ -41,15 +41,17 @@ class Workload(ABC):
 
     @abstractmethod
     def prepare(self, session: Session) -> None:
-        """Make the tables."""
+        """Create the tables."""
 
     @abstractmethod
     def commit(self, session: Session, number: int) -> None:
-        """One transaction, acknowledged when this returns."""
+        """Commit one transaction. It is acknowledged when this returns."""
 
     def lost(self, session: Session) -> int:
-        """Acknowledged commits that are not there. A table that is gone was made before the first fault, when all
-        members streamed: who leads now is further behind than any mode allows."""
+        """Count the acknowledged commits that are missing.
+
+        A missing table is wrong in every mode, because it was created while all members streamed.
+        """
         try:
             return self.missing(session)
         except psycopg.errors.UndefinedTable as error:
@@ -58,7 +60,7 @@ class Workload(ABC):
 
     @abstractmethod
     def missing(self, session: Session) -> int:
-        """Acknowledged commits whose rows are not in the tables."""
+        """Count the acknowledged commits whose rows are not in the tables."""
 
     def __enter__(self) -> Workload:
         with self._connect() as session:
@@ -127,8 +129,10 @@ class Bank(Workload):
 
 
 class Register(Workload):
-    """``least``: the highest value that was acknowledged or seen. An unanswered write may still happen later, so none
-    takes the place of a higher one."""
+    """``least`` is the highest value that was acknowledged or read.
+
+    An unanswered write can still arrive later, so a write never replaces a higher value.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)

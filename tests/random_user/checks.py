@@ -123,6 +123,6 @@ def refused(team: Team, *words: object, fix: str) -> None:
 
     before = state()
     message = team.pgherd(*words, "--yes", status=1)
-    assert re.search(fix, message), f"the refusal does not name the fix ({fix}): {message}"
+    assert re.search(fix, message, re.IGNORECASE), f"the refusal does not name the fix ({fix}): {message}"
     wait_until_healthy(team.cluster)
     assert state() == before, "a refused command changed the cluster"
