@@ -19,7 +19,7 @@ from typing import Any
 from clusters import Cluster
 from localkube_platform import LocalkubePlatform
 from pgherd.facts.upgrades import PreviousData, read_previous_data
-from platforms import eventually
+from platforms import broken_invariants, eventually
 from random_user.application import ROLE, Application, Route
 from random_user.ledger import Snapshot
 from random_user.versions import CHECKOUT
@@ -183,6 +183,8 @@ class Team:
         self.previous = ledger.snapshot(begin, end)
         if snapshot is not None:
             ledger.replace(snapshot, self.previous, ledger.expected(), self.rows())
+        broken = [text for text in broken_invariants() if "were replaced by others" not in text]
+        assert not broken, "; ".join(broken)
 
 
 def timestamp(seconds: float) -> str:
