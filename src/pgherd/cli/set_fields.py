@@ -18,10 +18,12 @@ from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import PgherdError
 from pgherd.facts.merge_patch import merged
+from pgherd.facts.upgrades import read_previous_data
 from pgherd.kube.resources import POSTGRESQLS
 
 
@@ -58,12 +60,20 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
     if faults := [*facts["faults"], *held]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
+    if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
+        await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
     if options.dry_run:
         return
     if facts["impacts"] or facts["heldBack"]:
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
     await send(session.kube, POSTGRESQLS.at(session.namespace, name), patch, resource)
     output.say(f"postgresqls.acid.zalan.do/{name} changed")
+
+
+async def _warn_of_lost_rollback(session: Session, name: str, members: int) -> None:
+    for pod in (await read_members(session, name, ask_patroni=False)).pods:
+        if read_previous_data(pod.metadata.annotations) and int(pod.metadata.name.rpartition("-")[2]) >= members > 0:
+            output.note(f"{pod.metadata.name} keeps the previous data; --back is impossible without it", style="yellow")
 
 
 async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, asleep: bool) -> None:

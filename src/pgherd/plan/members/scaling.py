@@ -24,6 +24,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.members.hibernation import wakes_alone
+from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
@@ -108,6 +109,8 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
         yield Blocked(subject, f"the leader {leader.name} does not answer", seconds=RECHECK)
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)
+    elif not cluster.postgresql.spec.hibernated and (why := _has_unique_rows(cluster, current - 1)):
+        yield Blocked(subject, why)
     elif leader.ordinal >= desired:
         yield from _hand_over(cluster, desired)
     elif reason := _is_needed(observed, current - 1, desired):
@@ -123,6 +126,12 @@ def _needs_standby(observed: Observed) -> str:
     if must_not_commit_alone(observed):
         return "all writes would wait for a standby forever; switch synchronous_mode_strict off first"
     return ""
+
+
+def _has_unique_rows(cluster: Cluster, last: int) -> str:
+    """Object if member ``last`` keeps data that a restore or a rollback set aside; otherwise return empty."""
+    removed = [instance for instance in cluster.observed.instances if instance.ordinal == last]
+    return kept_already(cluster, "restore", newer_only=True, members=removed)
 
 
 def _is_needed(observed: Observed, last: int, desired: int) -> str:

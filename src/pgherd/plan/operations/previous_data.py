@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from pgherd.facts.instances import Instance
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
@@ -21,12 +22,15 @@ def rollback_hint(cluster: Cluster) -> str:
     return "no member keeps the previous data, so a rollback requires a restore from the archive"
 
 
-def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) -> str:
+def kept_already(
+    cluster: Cluster, command: str, *, newer_only: bool = False, members: Sequence[Instance] | None = None
+) -> str:
     """Return a message if a member keeps previous data, naming the ``command`` that resolves it; otherwise empty.
 
     ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
+    ``members`` limits the search.
     """
-    for instance in cluster.observed.instances:
+    for instance in cluster.observed.instances if members is None else members:
         previous = previous_data(instance)
         if previous is not None and not (newer_only and is_older(cluster, previous.version)):
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
