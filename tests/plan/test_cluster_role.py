@@ -7,10 +7,12 @@ from typing import Any
 
 import pytest
 
+from operation_objects import operation
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
+from pgherd.observe.source import Timeline
 from pgherd.plan.planner import plan_cluster
 from plan.worlds import LEADER, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
 
@@ -90,3 +92,36 @@ def test_another_source_reaches_a_running_standby() -> None:
     assert effects(plan_cluster(cluster), "configuration") == [
         "patch dynamic configuration (standby_cluster.host, standby_cluster.port)"
     ]
+
+
+def forced_demotion(members: list[One], source: SourceServer | Unknown, **around: Any) -> list[str]:
+    cluster = make_cluster(members, spec=STANDBY, was={}, extra=[operation("Demote")], **around)
+    return lines(plan_cluster(replace(cluster, observed=replace(cluster.observed, source=source))), "operations")
+
+
+@pytest.mark.parametrize("source", [replace(PRIMARY, same_data=False), replace(PRIMARY, competing_timeline=True)])
+def test_force_does_not_demote_a_cluster_that_would_never_start_again(source: SourceServer) -> None:
+    (refused,) = forced_demotion([LEADER], source)
+    assert "Failed" in refused
+    assert "delete this cluster with its volumes, and recreate it as a standby" in refused
+
+
+def test_a_forced_demotion_succeeds_only_once_the_cluster_replicates() -> None:
+    assert any(line.startswith("become a standby of acid-source") for line in forced_demotion([LEADER], PRIMARY))
+    rewinding = STANDBY_LEADER.but(state="running")
+    assert "is not replicating from its source yet" in forced_demotion([rewinding], NOT_ASKED, dynamic=FOLLOWS)[0]
+    assert "Succeeded" in forced_demotion([STANDBY_LEADER], NOT_ASKED, dynamic=FOLLOWS)[0]
+
+
+@pytest.mark.parametrize(
+    ("source", "own", "descends"),
+    [
+        (Timeline(2, ((1, "0/A"),)), Timeline(1, ()), True),
+        (Timeline(4, ((1, "0/A"), (2, "0/B"), (3, "0/C"))), Timeline(2, ((1, "0/A"),)), True),
+        (Timeline(1, ()), Timeline(2, ((1, "0/A"),)), False),
+        (Timeline(2, ((1, "0/A"),)), Timeline(2, ((1, "0/A"),)), False),
+        (Timeline(3, ((1, "0/A"), (2, "0/C"))), Timeline(2, ((1, "0/B"),)), False),
+    ],
+)
+def test_timelines_are_compared_by_their_history(source: Timeline, own: Timeline, descends: bool) -> None:
+    assert source.descends_from(own) is descends

@@ -35,7 +35,15 @@ def scale_up(team: Team) -> None:
     _scale(team, team.members + 1)
 
 
-@operation(lambda team: team.members > 1)
+def may_shrink(team: Team) -> bool:
+    """True unless the cluster has one member, or data with unique rows may be set aside."""
+    if team.is_hibernated:
+        return team.members > 1 and team.previous is None
+    previous = team.previous_data()
+    return team.members > 1 and (previous is None or int(previous.version) < team.version)
+
+
+@operation(may_shrink)
 def scale_down(team: Team) -> None:
     _scale(team, team.members - 1)
 

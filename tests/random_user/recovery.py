@@ -220,22 +220,43 @@ def add_standby(team: Team) -> None:
     )
 
 
+def _exchange_roles(team: Team) -> None:
+    primary, team.standby = team.standby, team.cluster
+    team.reroute(cluster=primary, service="-pooler" if primary.resource["spec"].get("enableConnectionPooler") else "")
+
+
 @operation(with_standby, weight=5)
 def switch_clusters(team: Team) -> None:
     team.pgherd("switchover", team.name, "--to-cluster", team.standby.name, "--yes")
-    primary, team.standby = team.standby, team.cluster
+    _exchange_roles(team)
     team.previous = None
-    team.reroute(cluster=primary, service="-pooler" if primary.resource["spec"].get("enableConnectionPooler") else "")
 
 
 @operation(with_standby, weight=3)
 def promote_and_demote(team: Team) -> None:
-    """Rehearse a disaster: both clusters accept writes, then the standby discards its own."""
+    """Move the application to a standby that is promoted by force. The old primary discards its later rows."""
+    old, ledger = team.route, team.application.ledger
+    begin = time.time()
+    eventually(lambda: team.route.to(team.standby).rows() >= ledger.snapshot(begin, begin).present, "it has caught up")
     team.pgherd("promote", team.standby.name, "--force", "--yes")
-    route = team.route.to(team.standby)
-    eventually(lambda: route.ask("INSERT INTO orders (number) VALUES (0) RETURNING id"), "the standby accepts writes")
-    team.pgherd("demote", team.standby.name, "--follow", team.name, "--force", "--yes")
-    eventually(lambda: 0 not in route.rows(), "the standby has discarded its own row")
+    with team.replacing_data(ledger.snapshot(begin, time.time())):
+        _exchange_roles(team)
+        team.application.wait_for_write()
+    team.previous = None
+    assert old.ask("INSERT INTO orders (number) VALUES (0) RETURNING id")
+    team.pgherd("demote", old.cluster.name, "--follow", team.name, "--force", "--yes")
+    assert 0 not in eventually(old.rows, "the demoted cluster answers")
+
+
+@operation(with_standby)
+def refused_demotion(team: Team) -> None:
+    """A standby that was promoted by mistake cannot return, because its source has never followed it."""
+    standby = team.standby
+    team.pgherd("promote", standby.name, "--force", "--yes")
+    refused(team, "demote", standby.name, "--follow", team.name, "--force", fix="recreate it as a standby")
+    assert "standby" not in standby.resource["spec"]
+    assert team.route.to(standby).ask("SELECT NOT pg_is_in_recovery()")
+    remove_standby(team)
 
 
 @operation(lambda team: team.standby, weight=5)

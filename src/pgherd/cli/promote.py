@@ -17,7 +17,7 @@ from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import KubernetesError, PgherdError
+from pgherd.errors import KubernetesError, PgherdError, Unreachable
 from pgherd.kube.resources import POSTGRESQLS
 
 
@@ -36,7 +36,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
 async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
-        await find(session, name)
+        before = (await find(session, name))["spec"].get("standby")
         loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
             f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
@@ -44,7 +44,13 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
         )
         await _set_source(session, name, source)
         if force:
-            await _operate(session, name, "Demote")
+            try:
+                await _operate(session, name, "Demote")
+            except (KubernetesError, Unreachable):
+                raise  # the operation may still run
+            except PgherdError:
+                await session.kube.patch(POSTGRESQLS.at(session.namespace, name), {"spec": {"standby": before}})
+                raise
         await _wait(session, name, "t", f"follows {source}")
 
 

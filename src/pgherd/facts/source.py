@@ -29,8 +29,11 @@ class SourceServer:
 
     ``same_data``: both have the same system identifier. ``ahead``: bytes of WAL that the source has and this cluster
     lacks; negative when it is the other way round.
+
+    ``competing_timeline``: both accept writes, and the source's timeline does not descend from this cluster's.
     """
 
     accepts_writes: bool
     same_data: bool
     ahead: int
+    competing_timeline: bool = False

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+import re
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
@@ -34,6 +36,22 @@ SELECT pg_is_in_recovery(), system_identifier,
              ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint
 FROM pg_control_system()
 """
+TIMELINE = """
+SELECT timeline, coalesce(pg_read_file('pg_wal/' || timeline || '.history', 0, 1048576, true), '')
+FROM left(pg_walfile_name(pg_current_wal_flush_lsn()), 8) AS timeline
+"""
+
+
+class Timeline(NamedTuple):
+    """A timeline's number, and the numbers and switch points of its ancestors."""
+
+    number: int
+    ancestors: tuple[tuple[int, str], ...]
+
+    def descends_from(self, other: Timeline) -> bool:
+        """True if this timeline branched off the other one, and not just off one with the same number."""
+        shared, later = self.ancestors[: len(other.ancestors)], self.ancestors[len(other.ancestors) :]
+        return shared == other.ancestors and other.number in dict(later[:1])
 
 
 def source_cluster(
@@ -90,9 +108,11 @@ async def ask(source: Address, leader: Address) -> SourceServer | Unknown:
     """Compare both servers."""
     try:
         theirs, ours = await asyncio.gather(_about(source), _about(leader))
+        both_write = not theirs[0] and not ours[0]
+        competing = both_write and not (await _timeline(source)).descends_from(await _timeline(leader))
     except (DatabaseError, Unreachable) as error:
         return Unknown(str(error))
-    return SourceServer(accepts_writes=not theirs[0], same_data=theirs[1] == ours[1], ahead=theirs[2] - ours[2])
+    return SourceServer(not theirs[0], theirs[1] == ours[1], theirs[2] - ours[2], competing)
 
 
 async def _about(address: Address) -> tuple[bool, int, int]:
@@ -100,3 +120,10 @@ async def _about(address: Address) -> tuple[bool, int, int]:
     async with connect(replace(address, sslmode="prefer")) as connection:
         ((in_recovery, identifier, position),) = await fetch(connection, ABOUT)
     return bool(in_recovery), int(identifier), int(position or 0)
+
+
+async def _timeline(primary: Address) -> Timeline:
+    async with connect(replace(primary, sslmode="prefer")) as connection:
+        ((number, history),) = await fetch(connection, TIMELINE)
+    ancestors = re.findall(r"^\s*(\d+)\s+(\S+)", history, re.MULTILINE)
+    return Timeline(int(number, 16), tuple((int(parent), position) for parent, position in ancestors))

@@ -102,6 +102,21 @@ def _promotion(cluster: Cluster, change: RoleChange) -> str:
     return f"{source.ahead} bytes of WAL have not arrived from {name}" if source.ahead > 0 else ""
 
 
+def cannot_follow(cluster: Cluster, change: RoleChange) -> str:
+    """Return why not even a forced demotion can work; empty if it can, or if the source does not answer.
+
+    A rewind discards rows, but not a timeline. PostgreSQL would find that timeline in this cluster's archive, take it
+    for the newest one, and never start again.
+    """
+    source, name = cluster.observed.source, _name(cluster, change)
+    fix = "To fix: save the rows that you need, delete this cluster with its volumes, and recreate it as a standby"
+    if isinstance(source, SourceServer) and not source.same_data:
+        return f"{name} has the data of another cluster. {fix}"
+    if isinstance(source, SourceServer) and source.competing_timeline:
+        return f"this cluster accepts writes on a timeline that {name} has never followed. {fix}"
+    return ""
+
+
 def _demotion(cluster: Cluster, change: RoleChange) -> str:
     """Return why the cluster must not be demoted yet; empty if it may."""
     leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
@@ -111,8 +126,8 @@ def _demotion(cluster: Cluster, change: RoleChange) -> str:
         return "a writable cluster can only become a standby of a host that replicates from it, not of an archive"
     if not isinstance(source, SourceServer):
         return f"cannot verify that {name} replicates from this cluster ({source.reason})"
-    if not source.same_data:
-        return f"{name} has the data of another cluster. Delete this cluster and recreate it as a standby"
+    if obstacle := cannot_follow(cluster, change):
+        return obstacle
     if source.accepts_writes:
         return (
             f"{name} also accepts writes, so this cluster's writes since they diverged would be lost. "

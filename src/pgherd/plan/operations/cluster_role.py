@@ -11,7 +11,7 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import RoleChange, change_step, role_change
+from pgherd.plan.leadership.cluster_role import RoleChange, cannot_follow, change_step, role_change
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 
 NAME = "change the role"
@@ -38,10 +38,14 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
     follows = bool(patroni.dynamic.get(SECTION))
     if follows == (desired is MemberRole.STANDBY_LEADER):
         if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is desired:
+            if follows and patroni.dynamic[SECTION].get("host") and not (leader.status and leader.status.streams):
+                return running(f"{leader.name} is not replicating from its source yet")
             return succeeded(f"{leader.name} {'follows its source' if follows else 'accepts writes'}")
         return running("Patroni changes the role of the cluster")
     # A standby section that was never in the manifest was added by hand. The user now asks to remove it.
     change = role_change(cluster.observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
+    if not change.promotes and (obstacle := cannot_follow(cluster, change)):
+        return failed(obstacle)
     step = None if operation.step(NAME) else OperationStep(name=NAME)
     reason = f"requested by PostgresOperation {operation.metadata.name}"
     return running("Patroni is told to change the role of the cluster", step, change_step(cluster, change, reason))
