@@ -12,6 +12,7 @@ import pytest
 
 from archive.timelines import contents, full_backup, time_of
 from pgarchive.choose import Choice, Target, choose
+from pgarchive.names import Segment, Timeline
 from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
 from pgherd_instance.archive import archive_status
 from pgherd_instance.archive.base_backups import (
@@ -24,6 +25,7 @@ from pgherd_instance.archive.base_backups import (
     duty_of,
     settings_of,
 )
+from pgherd_instance.archive.continuity import UnarchivedWal, has_gap
 from pgherd_instance.data.from_archive import Leader, too_far
 from pgherd_instance.server import connection
 
@@ -143,3 +145,16 @@ def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     assert facts["since"] == backups[0].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
     ((_, end),) = facts["gaps"]
     assert end == backups[1].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+@pytest.mark.parametrize(
+    ("archived", "waiting", "is_gap"),
+    [([8, 9], [], False), ([], [8, 9], False), ([9], [8], False), ([9], [], True), ([], [9], True)],
+)
+def test_wal_that_is_neither_archived_nor_waiting_is_a_gap(
+    archived: list[int], waiting: list[int], is_gap: bool
+) -> None:
+    """Timeline 2 starts within segment 8, and the primary writes segment 10. Timeline 1 went on without it."""
+    archive = contents([full_backup(5)], range(5, 12), {2: archived})
+    wal = UnarchivedWal(Timeline.parse(2, "1\t0/8000100"), Segment(2, 10), tuple(Segment(2, n) for n in waiting))
+    assert has_gap(archive, wal) is is_gap

@@ -15,6 +15,8 @@ from random_user.team import Team
 
 PAUSES_WRITES = re.compile(r"switchover|primary|only standby|is away")
 """Impacts in a forecast that permit a restart or a change of the primary."""
+REPLICATION_LAG = 10
+"""Seconds that the previous version may be behind after a logical upgrade."""
 STARTED = "SELECT pg_postmaster_start_time()"
 
 
@@ -108,8 +110,11 @@ def true_forecast(team: Team) -> Iterator[None]:
 @contextlib.contextmanager
 def rollback_stays(team: Team) -> Iterator[None]:
     """Require that the data for ``--back`` outlives the block, unless a command says that it does not."""
-    had = team.previous_data()
+    had, content, begin = team.previous_data(), team.previous, time.time()
     yield
+    if had and had.follow and team.previous is content:
+        # The previous version has replicated until some time in this step.
+        team.previous = team.previous and team.application.ledger.snapshot(begin - REPLICATION_LAG, time.time())
     announced = re.search("previous data|--back|--confirm", team.output)
     if had and team.previous and not team.is_hibernated and not announced:
         eventually(team.previous_data, "the previous data still exists; no command announced its loss", 60)

@@ -2,7 +2,7 @@
 
 In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
 state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
-scheduled times at which no pod was running.
+scheduled times at which no pod was running. The primary also takes one if the archive has a gap (``continuity``).
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
 and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
@@ -31,11 +31,12 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive import backup, environment, numbers, proof, removal, retention, server
 from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
-from pgherd_instance.archive import archive_status
+from pgherd_instance.archive import archive_status, continuity
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.main.backup_timer import PENDING
 from pgherd_instance.server import connection
@@ -119,12 +120,15 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     members = cluster_members()
     archive = open_archive(variables)
     settings = settings_of(variables)
+    unarchived = continuity.unarchived_wal(connection.data())
     contents = read_contents(archive)
     duty = duty_of(
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
     )
     plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
     marker = connection.data().parent / PENDING
+    if contents.backups and unarchived and not marker.exists() and continuity.has_gap(contents, unarchived):
+        request_backup(connection.data(), "the archive lacks WAL between its backups and the current data")
     at_once, began = now or bool(request) or marker.exists(), time.time()
     if plan.make or at_once:
         try:
