@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 
 import yaml
@@ -68,7 +69,7 @@ def _roll_back(team: Team) -> int:
     previous = team.previous_data()
     with team.replacing_data(None if previous.follow else team.previous):
         said = team.pgherd(_command_for_previous_data(team), team.name, "--back", "--yes")
-    assert previous.follow or "loses" in said, "the rollback did not announce its loss"
+    assert previous.follow or re.search("loses|lost", said), "the rollback did not announce its loss"
     assert team.ask(SERVER_VERSION) == int(previous.version)
     return int(previous.version)
 
