@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak check fmt docs benchmarks clean kubernetes kubernetes-down images install uninstall manifests test-kubernetes
+.PHONY: site krew help up down test test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check fmt docs benchmarks clean kubernetes kubernetes-down images install uninstall manifests test-kubernetes
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -46,8 +46,18 @@ test-console: check ## test the console in a real browser (8 minutes; needs Chro
 test-forecast: check ## compare the forecasts of over thirty changes with what happens (`make test` runs a sample)
 	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/e2e/test_forecast.py tests/forecast $(PYTEST_ARGS)
 
-soak: ## faults on real clusters until you end it; adds to the table in docs/develop/soak.md (as root: full disks, too)
+soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; adds to docs/develop/soak.md
 	@hack/environment.sh development
+ifdef SEEDS
+	nice $(BIN)/python tests/random_user/soak.py --count $(SEEDS)
+else
+	@$(MAKE) --no-print-directory -j 2 soak-user soak-faults
+endif
+
+soak-user:
+	nice $(BIN)/python tests/random_user/soak.py
+
+soak-faults:
 	nice $(BIN)/python tests/faults/soak.py
 
 check: ## check format, lint, wording, types and import contracts

@@ -319,6 +319,13 @@ def test_previous_data_that_is_catching_up_is_awaited() -> None:
     assert f"Pending on PostgresOperation/wish (the previous data in {ZERO} is catching up with recent writes)" in waits
 
 
+def test_a_rollback_waits_for_the_sequences_after_a_change_of_primary() -> None:
+    kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7", "state": "follows"})}
+    members = [REPLICA.but(version="18", annotations=kept), LEADER.but(version="18")]
+    (waits, *_) = lines(plan(members, spec=SPEC, was=WAS, extra=[operation("Revert")]), "operations")
+    assert f"Pending on PostgresOperation/wish ({ZERO} is no longer the primary" in waits
+
+
 def test_the_mark_stays_during_a_rollback() -> None:
     """Without it, the operator would upgrade again as soon as the previous data serves."""
     running = {"phase": "Running", "startTime": "2026-03-02T11:59:50Z"}

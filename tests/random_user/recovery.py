@@ -84,6 +84,7 @@ def back(team: Team) -> None:
 def confirm(team: Team) -> None:
     team.pgherd(_command_for_previous_data(team), team.name, "--confirm", "--yes")
     eventually(lambda: team.previous_data() is None, "the previous data is deleted")
+    team.previous = None
 
 
 @operation(can_roll_back, lambda team: int(team.previous_data().version) < team.version, weight=3)

@@ -55,6 +55,10 @@ class PreviousData(Part, frozen=True, kw_only=True):
         """True if the copy is still catching up."""
         return self.state == "catches up"
 
+    def is_older_than(self, running: str) -> bool:
+        """True if this is the data from before an upgrade, which has no rows that the running version lacks."""
+        return self.version.isdecimal() and bool(running) and int(self.version) < int(running)
+
 
 def upgrade_report(instance: Instance, operation: str) -> UpgradeReport | None:
     """Return the member's report for an operation, or None if it did not take part."""

@@ -6,6 +6,9 @@ subscriber.
 
 Replication stops (:func:`give_up`) if a table definition changes, the volume fills up, or another member becomes the
 leader, because slots exist on one server only. The old data then stays unchanged until the user confirms the upgrade.
+
+Logical replication omits sequences, and a sequence that is behind its table causes duplicate keys. So they are copied
+regularly, and once more after the last change.
 """
 
 from __future__ import annotations
@@ -32,6 +35,7 @@ from pgherd_instance.upgrade.store import Store
 logger = logging.getLogger(__name__)
 
 PAUSE = 10.0
+NO_WORKERS = {"max_logical_replication_workers": "0"}
 IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
 
 
@@ -78,6 +82,7 @@ def main(_: Sequence[str]) -> int:
             # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
             publisher.slots(make_conninfo(**connection.local()))
             reason = str(error)
+        _take_last_sequences(place, note)
     except psycopg.OperationalError as error:
         # The server may be starting or stopping. The supervisor retries.
         logger.info("replication to the previous version is interrupted: %s", str(error).strip())
@@ -112,7 +117,30 @@ def _follow(place: Place, store: Store, note: Note) -> str:
                 return other
             if not disk_space.measure(data.parent).has_space_for(0):
                 return "the volume is almost full"
+            _take_sequences(previous, primary)
             time.sleep(PAUSE)
+
+
+def _take_last_sequences(place: Place, note: Note) -> None:
+    """Start the old server without its subscriptions, and copy the sequences of this pod's server.
+
+    That server may be a replica by now. Raises OperationalError while it accepts no connections.
+    """
+    current, data = make_conninfo(**connection.local()), place.data.with_name(note.folder)
+    settings = subscriber.settings(place, len(publisher.databases(current)), major_of(data))
+    try:
+        with subscriber_server(place, data, as_superuser(place), {**settings, **NO_WORKERS}) as socket:
+            _take_sequences(private_conninfo(place, socket), current)
+    except InstanceError as error:
+        logger.warning("the sequences of the previous version may be behind its tables: %s", error)
+
+
+def _take_sequences(previous: str, current: str) -> None:
+    try:
+        subscriber.take_sequences(previous, current, only_shared=True)
+    except (psycopg.DataError, psycopg.ProgrammingError) as error:
+        # A sequence was altered or dropped in the new version.
+        logger.warning("the sequences of the previous version may be behind its tables: %s", error)
 
 
 def _identifier(place: Place, note: Note) -> str:

@@ -37,6 +37,7 @@ SET_SEQUENCES = """
 SELECT pg_catalog.count(pg_catalog.setval(name::regclass, value, called))
 FROM unnest(%s::text[], %s::bigint[], %s::bool[]) AS s (name, value, called)
 """
+SET_KNOWN_SEQUENCES = f"{SET_SEQUENCES} WHERE pg_catalog.to_regclass(name) IS NOT NULL"
 
 
 KEPT = {
@@ -126,9 +127,13 @@ def end(conninfo: str) -> None:
                 server.execute(sql.SQL(statement).format(name=sql.Identifier(NAME)))
 
 
-def take_sequences(conninfo: str, source: str) -> None:
-    """Copy the value of each sequence from the server at ``source``."""
-    for database in publisher.databases(conninfo):
+def take_sequences(conninfo: str, source: str, *, only_shared: bool = False) -> None:
+    """Copy the value of each sequence from the server at ``source``.
+
+    ``only_shared`` skips the databases and sequences that only one of the servers has.
+    """
+    databases, statement = publisher.databases(conninfo).keys(), SET_KNOWN_SEQUENCES if only_shared else SET_SEQUENCES
+    for database in databases & publisher.databases(source).keys() if only_shared else databases:
         values = publisher.sequences(source, database)
         with connected(conninfo, database) as server:
-            server.execute(SET_SEQUENCES, [list(column) for column in zip(*values, strict=True)] or [[], [], []])
+            server.execute(statement, [list(column) for column in zip(*values, strict=True)] or [[], [], []])

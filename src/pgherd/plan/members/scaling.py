@@ -20,11 +20,11 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.members.hibernation import wakes_alone
-from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import members_with_data_first
@@ -130,8 +130,12 @@ def _needs_standby(observed: Observed) -> str:
 
 def _has_unique_rows(cluster: Cluster, last: int) -> str:
     """Object if member ``last`` keeps data that a restore or a rollback set aside; otherwise return empty."""
-    removed = [instance for instance in cluster.observed.instances if instance.ordinal == last]
-    return kept_already(cluster, "restore", newer_only=True, members=removed)
+    for instance in cluster.observed.instances:
+        previous = previous_data(instance) if instance.ordinal == last else None
+        if previous is not None and not previous.is_older_than(cluster.context.server_version):
+            fix = f"pgherd restore {cluster.observed.key.name} --confirm, or --back"
+            return f"{instance.name} keeps previous data. To fix: {fix}"
+    return ""
 
 
 def _is_needed(observed: Observed, last: int, desired: int) -> str:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
-from pgherd.facts.instances import Instance
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
@@ -22,17 +21,14 @@ def rollback_hint(cluster: Cluster) -> str:
     return "no member keeps the previous data, so a rollback requires a restore from the archive"
 
 
-def kept_already(
-    cluster: Cluster, command: str, *, newer_only: bool = False, members: Sequence[Instance] | None = None
-) -> str:
+def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) -> str:
     """Return a message if a member keeps previous data, naming the ``command`` that resolves it; otherwise empty.
 
     ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
-    ``members`` limits the search.
     """
-    for instance in cluster.observed.instances if members is None else members:
+    for instance in cluster.observed.instances:
         previous = previous_data(instance)
-        if previous is not None and not (newer_only and is_older(cluster, previous.version)):
+        if previous is not None and not (newer_only and previous.is_older_than(cluster.context.server_version)):
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""
@@ -49,9 +45,3 @@ def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFor
                 uid=instance.uid,
                 version=previous.version,
             )
-
-
-def is_older(cluster: Cluster, version: str) -> bool:
-    """True if data of this version is from before an upgrade, so it has no rows that the current data lacks."""
-    present = cluster.context.server_version
-    return version.isdecimal() and bool(present) and int(version) < int(present)

@@ -39,6 +39,8 @@ def revert(cluster: Cluster, operation: PostgresOperation) -> Progress:
             return pending(f"{instance.name}, which keeps the previous data, is not healthy")
         if previous.catch_up:
             return pending(f"the previous data in {instance.name} is catching up with recent writes")
+        if previous.follow and cluster.observed.leader not in (None, instance):
+            return pending(f"{instance.name} is no longer the primary, and is completing its previous data")
         before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
         if previous.follow and instance.is_leader:
             before["follow"] = "true"

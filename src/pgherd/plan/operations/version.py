@@ -12,7 +12,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
-from pgherd.plan.operations.previous_data import is_older, kept_already
+from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
@@ -71,7 +71,7 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
     previous = filter(None, map(previous_data, cluster.observed.instances))
-    kept = any(is_older(cluster, data.version) for data in previous)
+    kept = any(data.is_older_than(cluster.context.server_version) for data in previous)
     if not kept or not upgraded or operations is None:
         return
     # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.

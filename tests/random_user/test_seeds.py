@@ -1,0 +1,26 @@
+"""Short trials of the random user. Each sequence is the shortest one for a defect that ``make soak`` has found."""
+
+from __future__ import annotations
+
+import pytest
+
+from platforms import ON_KUBERNETES
+from random_user.trial import Trial
+
+pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")]
+
+
+@pytest.mark.parametrize(
+    ("seed", "steps"),
+    [
+        (29, "hibernate restore wake"),
+        (20, "add-standby promote-and-demote switch-clusters refused-demotion"),
+        pytest.param(2, "upgrade back-and-upgrade-again", marks=pytest.mark.long),
+        pytest.param(14, "upgrade-logically switchover back", marks=pytest.mark.long),
+        pytest.param(23, "upgrade scale-down scale-up back", marks=pytest.mark.long),
+    ],
+)
+def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
+    trial = Trial(seed, steps.split()).run()
+    assert not trial.failure, trial.report()
+    assert trial.steps == steps.split()
