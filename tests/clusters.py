@@ -155,8 +155,6 @@ class Cluster:
         """True for two up-to-date members with a synchronous replica, so that losing either loses no row."""
         return len(self.pods()) == 2 and self.settled() and self.synchronous()
 
-    well = healthy
-
     def children(self, plural: str, group: str = "v1") -> dict[str, Any]:
         found = self.api.get(f"{self.api.root(group)}/{plural}?labelSelector=cluster-name%3D{self.name}")["items"]
         return {one["metadata"]["name"]: one for one in found}

@@ -103,6 +103,14 @@ def test_synchronous_standby_that_stays() -> None:
     assert told[0].startswith("switch over from acid-demo-2 to acid-demo-1 ")
 
 
+def test_a_synchronous_standby_that_is_removed_too_does_not_block_the_scale_down() -> None:
+    mode = {"synchronous_mode": True}
+    around: dict[str, Any] = {"to": 1, "spec": {"patroni": mode}, "dynamic": mode}
+    assert scaling(REPLICA, LEADER, SYNC, **around) == (2, [LESS, FIRST])
+    assert scaling(REPLICA, SYNC, LEADER, **around)[1][0].startswith("switch over from acid-demo-2 to acid-demo-1 ")
+    assert scaling(CRASHING, LEADER, SYNC, **around)[0] != 2
+
+
 def test_the_last_standby_of_a_cluster_that_must_not_commit_alone_stays() -> None:
     """All writes would wait forever."""
     strict = {"patroni": {"synchronous_mode": True, "synchronous_mode_strict": True}}

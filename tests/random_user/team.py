@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -25,6 +26,8 @@ from random_user.ledger import Snapshot
 from random_user.versions import CHECKOUT
 
 COMMAND_SECONDS = 600
+LOSS = re.compile("were replaced by others|without the last")
+"""Invariants that an announced replacement of the data breaks. The ledger judges those cases."""
 
 
 @dataclass
@@ -183,7 +186,7 @@ class Team:
         self.previous = ledger.snapshot(begin, end)
         if snapshot is not None:
             ledger.replace(snapshot, self.previous, ledger.expected(), self.rows())
-        broken = [text for text in broken_invariants() if "were replaced by others" not in text]
+        broken = [text for text in broken_invariants() if not LOSS.search(text)]
         assert not broken, "; ".join(broken)
 
 

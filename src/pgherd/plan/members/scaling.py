@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.members import PatroniCluster
+from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import previous_data
@@ -111,11 +111,23 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
         yield Blocked(subject, why, seconds=RECHECK)
     elif not cluster.postgresql.spec.hibernated and (why := _has_unique_rows(cluster, current - 1)):
         yield Blocked(subject, why)
-    elif leader.ordinal >= desired:
-        yield from _hand_over(cluster, desired)
+    elif leader.ordinal >= (staying := _staying(observed, current, desired)):
+        yield from _hand_over(cluster, staying)
     elif reason := _is_needed(observed, current - 1, desired):
         yield Blocked(subject, reason)
         yield Wait(reason="healthy copies are kept", seconds=RECHECK)
+
+
+def _staying(observed: Observed, current: int, desired: int) -> int:
+    """Return the number of members among which the leader must be before the next member is removed.
+
+    Normally these are the ``desired`` ones. But only a synchronous standby can take over, and Patroni never replaces a
+    healthy one. If all of them are to be removed, the cluster shrinks by one member, and Patroni chooses again.
+    """
+    standbys = [one for one in observed.instances if one.member and one.member.role is MemberRole.SYNC_STANDBY]
+    streaming = [one for one in observed.instances if one.ordinal < desired and one.is_healthy and one.streams]
+    all_go = bool(standbys) and all(one.ordinal >= desired for one in standbys)
+    return current - 1 if all_go and len(streaming) == desired else desired
 
 
 def _needs_standby(observed: Observed) -> str:
