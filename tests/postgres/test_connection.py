@@ -130,6 +130,7 @@ async def test_an_unverified_server_receives_no_credentials() -> None:
         identity = ServerIdentity("self-signed", (server.log.parent / "data" / "server.crt").read_text())
         async with connect(replace(server.address(), identity=identity)) as conn:
             assert await fetch(conn, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == [(True,)]
+            await conn.cancel_safe()  # it makes a second connection, and verifies the server again
         stranger = await make_pair("self-signed", AUTHORITY, timedelta(days=1))
         for other in (replace(identity, name="db"), replace(identity, authorities=stranger.certificate)):
             with pytest.raises(Unreachable, match="certificate"):

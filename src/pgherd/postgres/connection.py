@@ -86,15 +86,16 @@ async def connect(
     for the connection to be made. Raises Unreachable (no answer, starting up, shutting down, not writable) or
     DatabaseError (login refused); errors of statements inside the block come out as DatabaseError or Unreachable too.
     """
-    conn = await _connected(address, writable, timeout)
-    try:
-        async with conn:
-            yield conn
-    except psycopg.Error as caught:
-        raise as_pgherd_error(caught, f"database {address}") from None
+    with ExitStack() as files:
+        conn = await _connected(address, _server(address, files), writable, timeout)
+        try:
+            async with conn:
+                yield conn
+        except psycopg.Error as caught:
+            raise as_pgherd_error(caught, f"database {address}") from None
 
 
-async def _connected(address: Address, writable: bool, timeout: int) -> Connection:
+async def _connected(address: Address, server: str, writable: bool, timeout: int) -> Connection:
     settings = {
         "search_path": "pg_catalog,pg_temp",
         "role": "none",
@@ -105,30 +106,29 @@ async def _connected(address: Address, writable: bool, timeout: int) -> Connecti
         "statement_timeout": f"{STATEMENT_TIMEOUT}s",
         "lock_timeout": f"{LOCK_TIMEOUT}s",
     }
-    with ExitStack() as files:
-        try:
-            return await _ImpatientConnection.connect(
-                _server(address, files),
-                port=address.port,
-                dbname=address.database,
-                user=address.user,
-                password=address.password.reveal(),
-                gssencmode="disable",
-                connect_timeout=timeout,
-                application_name="pgherd",
-                client_encoding="utf8",
-                target_session_attrs="read-write" if writable else "any",
-                options=" ".join(f"-c {name}={value}" for name, value in settings.items()),
-                # Behind a pooler in transaction mode a prepared statement may meet another server connection.
-                prepare_threshold=None,
-                autocommit=True,
-            )
-        except psycopg.Error as caught:
-            raise _login_failure(caught, address) from None
+    try:
+        return await _ImpatientConnection.connect(
+            server,
+            port=address.port,
+            dbname=address.database,
+            user=address.user,
+            password=address.password.reveal(),
+            gssencmode="disable",
+            connect_timeout=timeout,
+            application_name="pgherd",
+            client_encoding="utf8",
+            target_session_attrs="read-write" if writable else "any",
+            options=" ".join(f"-c {name}={value}" for name, value in settings.items()),
+            # Behind a pooler in transaction mode a prepared statement may meet another server connection.
+            prepare_threshold=None,
+            autocommit=True,
+        )
+    except psycopg.Error as caught:
+        raise _login_failure(caught, address) from None
 
 
 def _server(address: Address, files: ExitStack) -> str:
-    """Return the host and TLS settings. ``files`` must stay open while libpq connects."""
+    """Return the host and TLS settings. ``files`` must outlive the connection: a cancel request reads them again."""
     if address.identity is None:
         # A root certificate in the user's home directory would turn "require" into verification.
         return make_conninfo(host=address.host, sslmode=address.sslmode, sslrootcert=NO_ROOT_CERTIFICATE)
