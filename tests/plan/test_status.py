@@ -556,6 +556,11 @@ def test_base_backups_that_fail() -> None:
     )
 
 
+def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
+    early, later = LEADER.but(tags={"archive": {"backup": BACKUPS["backup"]}}), REPLICA.but(tags={"archive": BACKUPS})
+    assert archive_conditions(early, later)["BackedUp"].startswith("True Restorable")
+
+
 def test_a_gap_and_an_archive_that_is_switched_off() -> None:
     """A restore in place leaves a gap until the next base backup, and everything before it can still be restored."""
     facts = {**BACKUPS, "gaps": [["2026-03-01T10:00:00Z", "2026-03-01T10:01:00Z"]]}

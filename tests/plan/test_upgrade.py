@@ -343,6 +343,10 @@ def logical(members: list[One], status: Mapping[str, Any] | None = None, **aroun
     return [line for line in made if not line.startswith("wait")]
 
 
+def test_a_logical_upgrade_does_not_wait_for_a_version_that_runs_already() -> None:
+    assert logical([LEADER, REPLICA], was=SPEC) == [write("Succeeded", "PostgreSQL 18 is already running")]
+
+
 def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_window_is_open() -> None:
     why = f"(requested by PostgresOperation {NAME})"
     window = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}}

@@ -15,6 +15,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, OperationRequest, ask, follow
 from pgherd.cli.plan import PlanOptions, show_scenario
+from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
@@ -26,7 +27,7 @@ from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRESQLS
+from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
 from pgherd.plan.operations.version import FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
@@ -109,8 +110,7 @@ async def _below(session: Session, version: str) -> list[str]:
 async def _upgrade(session: Session, name: str, target: Target) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
     if target.logical:
-        # Created first, so that the operator does not create its own. It waits for the new version.
-        await requests.request(session, name, requests.operation_manifest(session, name, "Upgrade", target.arguments()))
+        await _announce(session, name, target)
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), target.patch())
     loop = asyncio.get_running_loop()
     deadline = loop.time() + TAKEN_UP_WITHIN
@@ -121,6 +121,22 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
                 return
         await asyncio.sleep(PAUSE)
     raise PgherdError(f"the operator has not started the upgrade of {name}; pgherd status {name} shows why")
+
+
+async def _announce(session: Session, name: str, target: Target) -> None:
+    """Create the operation of a logical upgrade, and wait until the operator has seen it.
+
+    The operator watches operations and manifests separately. If it saw the new version first, it would upgrade in
+    place.
+    """
+    manifest = requests.operation_manifest(session, name, "Upgrade", target.arguments())
+    operation = await requests.request(session, name, manifest)
+
+    async def seen() -> str | None:
+        stored = await session.kube.get(POSTGRES_OPERATIONS.at(session.namespace, operation.metadata.name))
+        return stored.status.phase or None
+
+    await until(seen, TAKEN_UP_WITHIN, f"no operator has picked up the upgrade of {name}. To fix: pgherd doctor")
 
 
 def _upgrades_to(operation: PostgresOperation, version: str) -> bool:

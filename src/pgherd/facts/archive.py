@@ -57,7 +57,8 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
     said = [(leads, tag) for leads, tag in tags if isinstance(tag, Mapping)]
     if not said:
         return None
-    newest = max((tag for _, tag in said), key=lambda tag: (_text(tag, "backup"), _text(tag, "tried")))
+    # A member that saw the newest backup before its WAL was archived reports nothing as restorable.
+    newest = max((tag for _, tag in said), key=lambda tag: (_text(tag, "backup"), _text(tag, "tried"), "since" in tag))
     leader: Mapping[str, Any] = next((tag for leads, tag in said if leads), {})
     return Archive(
         since=_text(newest, "since"),

@@ -84,6 +84,8 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     begun, report = operation.step(CHECK), report_on(cluster, operation)
     if begun is None:
         if not only_check and (version is None or version[1] != target):
+            if is_logical(operation) and cluster.context.server_version == target:
+                return succeeded(f"PostgreSQL {target} is already running")
             if is_logical(operation) and version is None:
                 return pending(f"waits until spec.postgresql.version is {target}", recheck=False)
             return failed("spec.postgresql.version no longer requests this version")
