@@ -326,6 +326,17 @@ def test_a_rollback_waits_for_the_sequences_after_a_change_of_primary() -> None:
     assert f"Pending on PostgresOperation/wish ({ZERO} is no longer the primary" in waits
 
 
+def test_a_repeated_rollback_step_does_not_rewrite_the_mark() -> None:
+    """Each write would start another pass and use up the cluster's budget of events."""
+    before = {"member": ONE, "version": "17", "identifier": "7"}
+    step = {"name": "the former data lead", "state": "Running", "startTime": "2026-03-02T11:59:50Z", "before": before}
+    revert = operation("Revert", status={"phase": "Running", "startTime": step["startTime"], "steps": [step]})
+    members = [LEADER.but(version="18"), keeps(REPLICA, "17").but(version="18")]
+    for annotations, writes in (({}, 1), ({"last-major-upgrade-failure": "2026-03-02T11:59:50Z"}, 0)):
+        made = plan(members, spec=SPEC, was=WAS, extra=[revert], metadata={"annotations": annotations})
+        assert sum("note last-major-upgrade-failure" in line for line in lines(made, "operations")) == writes
+
+
 def test_the_mark_stays_during_a_rollback() -> None:
     """Without it, the operator would upgrade again as soon as the previous data serves."""
     running = {"phase": "Running", "startTime": "2026-03-02T11:59:50Z"}

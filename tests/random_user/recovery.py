@@ -8,6 +8,7 @@ import time
 import yaml
 
 from clusters import Cluster
+from pgherd.facts.upgrades import read_previous_data
 from platforms import eventually
 from random_user.application import PRICES
 from random_user.catalog import (
@@ -67,9 +68,11 @@ def can_roll_back(team: Team) -> bool:
 def _roll_back(team: Team) -> int:
     """Return the version that runs afterwards."""
     previous = team.previous_data()
-    with team.replacing_data(None if previous.follow else team.previous):
+    primary = team.cluster.pods()[team.cluster.primary()]
+    is_lossless = previous.follow and read_previous_data(primary["metadata"]["annotations"])
+    with team.replacing_data(None if is_lossless else team.previous):
         said = team.pgherd(_command_for_previous_data(team), team.name, "--back", "--yes")
-    assert previous.follow or re.search("loses|lost", said), "the rollback did not announce its loss"
+    assert is_lossless or re.search("loses|lost", said), "the rollback did not announce its loss"
     assert team.ask(SERVER_VERSION) == int(previous.version)
     return int(previous.version)
 

@@ -101,7 +101,11 @@ def _return(
         if instance is None or not instance.is_healthy:
             return ()
         change = exchange(cluster, operation, instance, version, returns=True)
-    return (change,) if cluster.postgresql.spec.postgresql.version == version else (_mark(cluster, operation), change)
+    resource = cluster.observed.resource
+    is_marked = operation.step(RETURN) and resource is not None and FAILED_AT in resource.metadata.annotations
+    if is_marked or cluster.postgresql.spec.postgresql.version == version:
+        return (change,)
+    return _mark(cluster, operation), change
 
 
 def _mark(cluster: Cluster, operation: PostgresOperation) -> PatchObject:
