@@ -16,11 +16,10 @@ from typing import Any
 import pytest
 import urllib3
 
-from kubeservers import KubeServer, eventually, start_kube_controller_manager
+from kubeservers import KubeServer, eventually, own_kubernetes, start_kube_controller_manager
 from localkube.cluster import Cluster
 from localkube.controllers import cronjob, deployment, garbage, job
 
-# Two managers of controllers at one API server would make every pod twice.
 pytestmark = pytest.mark.xdist_group("workloads")
 MERGE = {"Content_Type": "application/merge-patch+json"}
 LABELS = {"app": "x"}
@@ -46,15 +45,15 @@ def localkube_controllers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[
 
 
 @pytest.fixture(scope="module")
-def kubernetes_controllers(
-    kubernetes_server: KubeServer, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[KubeServer]:
-    process = start_kube_controller_manager(kubernetes_server, tmp_path_factory.mktemp("controllers"))
-    try:
-        yield kubernetes_server
-    finally:
-        process.kill()
-        process.wait()
+def kubernetes_controllers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
+    """Use a separate API server. On the shared one, the controllers would change the objects of other tests."""
+    with own_kubernetes(tmp_path_factory.mktemp("apiserver")) as server:
+        process = start_kube_controller_manager(server, tmp_path_factory.mktemp("controllers"))
+        try:
+            yield server
+        finally:
+            process.kill()
+            process.wait()
 
 
 @dataclass
