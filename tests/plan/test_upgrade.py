@@ -332,8 +332,8 @@ def test_a_repeated_rollback_step_does_not_rewrite_the_mark() -> None:
     step = {"name": "the former data lead", "state": "Running", "startTime": "2026-03-02T11:59:50Z", "before": before}
     revert = operation("Revert", status={"phase": "Running", "startTime": step["startTime"], "steps": [step]})
     members = [LEADER.but(version="18"), keeps(REPLICA, "17").but(version="18")]
-    for annotations, writes in (({}, 1), ({"last-major-upgrade-failure": "2026-03-02T11:59:50Z"}, 0)):
-        made = plan(members, spec=SPEC, was=WAS, extra=[revert], metadata={"annotations": annotations})
+    for noted, writes in (({}, 1), ({"last-major-upgrade-failure": "2026-03-02T11:59:50Z"}, 0)):
+        made = plan(members, spec=SPEC, was=WAS, extra=[revert], metadata={"annotations": noted})
         assert sum("note last-major-upgrade-failure" in line for line in lines(made, "operations")) == writes
 
 
