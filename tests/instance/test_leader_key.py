@@ -24,7 +24,9 @@ def test_a_primary_that_is_stopped_while_no_replica_streams(pods: Pods) -> None:
     assert primary.sql("SELECT to_regclass('written')") == "written"
     assert not replica.is_primary()
     primary.sql("ALTER ROLE standby LOGIN")
-    wait("the replica has everything", lambda: replica.sql("SELECT to_regclass('written')") == "written", replica)
+    # The restart began a new timeline. The replica reconnects for it after it has received the previous one.
+    primary.sql("CREATE TABLE later ()")
+    wait("the replica has everything", lambda: replica.sql("SELECT to_regclass('later')") == "later", replica)
 
     primary.signal(signal.SIGTERM)
     wait("a replica that streams takes over at once", replica.is_primary, replica)
