@@ -56,7 +56,7 @@ def _pool(**verification: Any) -> urllib3.PoolManager:
 
 @dataclass
 class Api:
-    """JSON over HTTP; paths are relative to the server. ``namespace`` is where the tests' objects are."""
+    """A JSON client. Paths are relative to the server, and ``namespace`` holds the tests' objects."""
 
     server: str
     token: str = field(repr=False)
@@ -98,7 +98,7 @@ class Api:
         return self.call("GET", path)
 
     def find(self, path: str) -> Any:
-        """The object, or None."""
+        """Return the object, or None if it does not exist."""
         try:
             return self.get(path)
         except ApiRefusal as refusal:
@@ -111,7 +111,7 @@ class Api:
         return self.pool.request("GET", self.server + path, headers=self._authorization).data.decode()
 
     def lines(self, path: str) -> Iterator[bytes]:
-        """Each line of a stream as it comes, until the server ends it."""
+        """Yield each line of a stream until the server closes it."""
         timeout = urllib3.Timeout(connect=10.0, read=90.0)
         answer = self.pool.request(
             "GET", self.server + path, headers=self._authorization, preload_content=False, timeout=timeout

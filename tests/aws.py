@@ -1,4 +1,4 @@
-"""AWS on this machine: moto's server. Its volumes know size, type, IOPS and throughput; its S3 accepts any key."""
+"""A local AWS, emulated by moto. Its volumes have a size, type, IOPS and throughput. Its S3 accepts any key."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ class Ec2:
     environment: Mapping[str, str]
 
     def create(self, size: int) -> str:
-        """A volume of so many GiB, of the kind ``gp2``; returns its id."""
+        """Create a ``gp2`` volume of this size in GiB, and return its ID."""
         zone = f"{REGION}a"
         volume = self.client.create_volume(Size=size, AvailabilityZone=zone, VolumeType="gp2")
         return str(volume["VolumeId"])
 
     def volume(self, name: str) -> dict[str, Any]:
-        """Size, type, IOPS and throughput."""
+        """Return the size, type, IOPS and throughput."""
         [found] = self.client.describe_volumes(VolumeIds=[name])["Volumes"]
         return {key: found.get(key) for key in ("Size", "VolumeType", "Iops", "Throughput")}
 

@@ -77,13 +77,13 @@ class Visitor:
     log: Path
 
     def window(self, **context: Any) -> Page:
-        """An empty page in a window of its own."""
+        """Open an empty page in a new window."""
         page = self.browser.new_context(storage_state=self.cookies, **{"viewport": LARGEST, **context}).new_page()
         page.set_default_timeout(MILLISECONDS)
         return page
 
     def open(self, path: str, **context: Any) -> Page:
-        """A page in a window of its own."""
+        """Open a page in a new window."""
         page = self.window(**context)
         page.goto(f"{self.origin}{path}")
         return page
@@ -113,7 +113,7 @@ class Paint:
     @property
     def seconds(self) -> float:
         """Estimate the time for a remote user. It is computed, so other load on this machine does not count."""
-        round_trips = 3 if len(self.files) > 1 else 2  # connect, the page, what it needs
+        round_trips = 3 if len(self.files) > 1 else 2  # connection, page and assets
         return round_trips * AWAY + sum(self.files) / BANDWIDTH + SLOWER * self.processor
 
 

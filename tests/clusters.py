@@ -1,4 +1,4 @@
-"""One Postgres cluster under test: the resource, its members, its database, as their users see them."""
+"""A cluster under test, as its users see it: the resource, the members and the database."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ class Cluster:
             raise AssertionError(f"{error}\n{self.resource.get('status')}\n{states}\n{patroni}") from None
 
     def pods(self) -> dict[str, Any]:
-        """The members' pods, not those of poolers and jobs."""
+        """Return the members' pods, without those of poolers and jobs."""
         pods = self.children("pods")
         return {name: pod for name, pod in pods.items() if re.fullmatch(rf"{re.escape(self.name)}-\d+", name)}
 
@@ -127,7 +127,7 @@ class Cluster:
         return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()}
 
     def primary(self) -> str:
-        """Name of the pod that Patroni labels master."""
+        """Return the name of the pod that Patroni labels master."""
         leaders = [
             name for name, pod in self.pods().items() if pod["metadata"].get("labels", {}).get("spilo-role") == "master"
         ]
@@ -173,7 +173,7 @@ class Cluster:
         return str(self.api.get(f"{self.core}/services/{self.name}{suffix}")["spec"]["clusterIP"])
 
     def connect(self, host: str = "", *, database: str = "postgres", user: str = "postgres") -> psycopg.Connection[Any]:
-        """A session through the master service, or to one address."""
+        """Connect through the master Service, or to one address."""
         return psycopg.connect(
             host=host or self.service_address(),
             dbname=database,
@@ -184,7 +184,7 @@ class Cluster:
         )
 
     def ask(self, query: str, host: str = "", **where: str) -> Any:
-        """First column of the first row."""
+        """Return the first column of the first row."""
         with self.connect(host, **where) as session:
             row = session.execute(query).fetchone()
         return row[0] if row else None

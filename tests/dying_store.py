@@ -73,7 +73,7 @@ def archive_waiting(data: Path, variables: Mapping[str, str], fatal: int, after:
 
 
 def survives(data: Path, variables: Mapping[str, str], fatal: int = 0, *, after: bool = False) -> bool:
-    """Run ``archive_waiting`` in a process of its own; False when that was killed."""
+    """Run ``archive_waiting`` in a separate process. Return False if it was killed."""
     # A plain fork would lack obstore's threads.
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(["dying_store"])

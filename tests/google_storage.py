@@ -79,7 +79,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Suppress the request log."""
 
     def _request(self) -> tuple[str, dict[str, str], bytes]:
-        """(name of the object, query, content)."""
+        """Return the object's name, the query and the content."""
         url = urllib.parse.urlsplit(self.path)
         name = urllib.parse.unquote(url.path).removeprefix(f"/{BUCKET}").removeprefix("/")
         query = dict(urllib.parse.parse_qsl(url.query, keep_blank_values=True))

@@ -37,7 +37,7 @@ TOKEN = "envtest-admin"
 
 
 def eventually(check: Callable[[], Any], what: str, seconds: float = DEADLINE) -> Any:
-    """The first true value of ``check``; AssertionError naming ``what`` after the deadline."""
+    """Return the first true result of ``check``. Raise AssertionError naming ``what`` after the deadline."""
     end, pause = time.monotonic() + seconds, pauses()
     while time.monotonic() < end:
         found = check()
@@ -77,7 +77,7 @@ class KubeServer:
         return Answer(got.status, json.loads(text) if is_json else text, got.headers)
 
     def watch(self, path: str, **headers: str) -> Iterator[dict[str, Any]]:
-        """Events until the server ends the stream."""
+        """Yield events until the server closes the stream."""
         sent = {"Authorization": f"Bearer {self.token}", "Accept": "application/json"} | headers
         got = self.pool.request("GET", self.url + path, headers=sent, preload_content=False, retries=False)
         try:
@@ -116,7 +116,7 @@ def own_address() -> str:
 
 @contextlib.contextmanager
 def run_localkube(home: Path, *words: str, port: int = 0) -> Iterator[KubeServer]:
-    """localkube as a process of its own."""
+    """localkube in a separate process."""
     process = start_localkube(home, *words, port=port)
     try:
         yield process[1]
@@ -125,7 +125,7 @@ def run_localkube(home: Path, *words: str, port: int = 0) -> Iterator[KubeServer
 
 
 def start_localkube(home: Path, *words: str, port: int = 0) -> tuple[subprocess.Popen[str], KubeServer]:
-    """Raises AssertionError with its output when it ends instead of getting ready."""
+    """Wait until the server is ready. Raise AssertionError with its output if it exits."""
     command = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--address", own_address()]
     home.mkdir(parents=True, exist_ok=True)
     errors = home / "stderr.log"
@@ -224,7 +224,7 @@ def binary(name: str) -> str:
 
 
 def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
-    """etcd and kube-apiserver (with further ``flags``), ready; about 5 s on an idle machine."""
+    """Start etcd and kube-apiserver with further ``flags``. This takes about 5 s on an idle machine."""
     if not shutil.which("openssl"):
         pytest.skip("a real API server needs a key: install openssl")
     address = own_address()

@@ -88,7 +88,7 @@ class LocalMachine:
         return b"".join(chunks).decode()
 
     async def logged(self, name: str, text: str, container: str = "c") -> str:
-        """Wait until a container has written this; returns its whole log."""
+        """Wait until a container has logged this text, and return its whole log."""
         end = time.monotonic() + PATIENCE
         log = ""
         while time.monotonic() < end:
@@ -99,7 +99,7 @@ class LocalMachine:
         raise AssertionError(f"{name} does not write {text!r}; it wrote {log[-3000:]}")
 
     async def run(self, name: str, *command: str, container: str = "c") -> tuple[int, str]:
-        """Exit code and both outputs of a command in a container."""
+        """Run a command in a container, and return its exit code and both outputs."""
         session = await self.agent.exec("default", name, container, command, tty=False, stdin=False)
         output = b"".join([c async for c in session.stdout()] + [c async for c in session.stderr()])
         return await session.wait(), output.decode()

@@ -57,7 +57,7 @@ class OnePrimary:
                 await asyncio.sleep(PAUSE)
 
     async def _session(self, member: str) -> None:
-        """One session, for as long as it answers in time."""
+        """Query a member in one session for as long as it answers in time."""
         address = self.addresses.get(member, "")
         with contextlib.suppress(psycopg.Error, OSError, KeyError, ApiRefusal, urllib3.exceptions.HTTPError):
             password = await asyncio.to_thread(self.password, member.rpartition("-")[0])

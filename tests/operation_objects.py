@@ -32,7 +32,7 @@ def begin(cluster: Cluster, action: str, name: str, **arguments: str) -> None:
 
 
 def ended(cluster: Cluster, name: str) -> Mapping[str, Any]:
-    """The status of the operation when it has ended."""
+    """Wait for the operation to end, and return its status."""
     path = f"{_objects(cluster)}/{cluster.name}-{name}"
 
     def status() -> Mapping[str, Any] | None:

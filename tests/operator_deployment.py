@@ -1,4 +1,4 @@
-"""The operator as it runs in production: a Deployment of two, from its image, in a namespace of a real cluster."""
+"""The operator as in production: a Deployment of two pods from its image, on a real cluster."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class OperatorDeployment:
         return {one["metadata"]["name"]: one for one in found if "deletionTimestamp" not in one["metadata"]}
 
     def leader(self) -> str:
-        """Name of the pod that holds the Lease: an identity begins with the host's name."""
+        """Return the name of the pod that holds the Lease. An identity starts with the host name."""
         return self.platform.lease_holder().rsplit("_", 2)[0]
 
 

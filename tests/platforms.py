@@ -114,7 +114,7 @@ class Platform(ABC):
         return str(lease["spec"].get("holderIdentity") or "")
 
     def leads(self) -> bool:
-        """The operator process of this platform holds the Lease."""
+        """True if this platform's operator process holds the Lease."""
         assert self.operator.running is not None
         return f"_{self.operator.running.pid}_" in self.lease_holder()
 
@@ -152,7 +152,7 @@ class Platform(ABC):
         return datetime.now(UTC).strftime("%Y-%m-%d")
 
     def another_operator(self, name: str) -> Process:
-        """One more candidate for the Lease; not started."""
+        """Return another candidate for the Lease, not started yet."""
         return Process(self.operator.command, self.home / f"{name}.log", self.operator.environment)
 
     # --- the control plane --------------------------------------------------------------------------------------
@@ -173,19 +173,19 @@ class Platform(ABC):
 
     @abstractmethod
     def staying_dead(self, pod: str) -> contextlib.AbstractContextManager[None]:
-        """Containers of this pod that end are not started again while the block runs."""
+        """Keep this pod's containers from restarting for the duration of the block."""
 
     def lasting_pids(self, pod: str) -> dict[int, str]:
-        """Those that live as long as the pod does: supervisor, Patroni and postmaster.
+        """Return the processes that last as long as the pod: supervisor, Patroni and postmaster.
 
-        Workers come and go, and the sampler starts later than the pod.
+        Workers are short-lived, and the sampler starts later than the pod.
         """
         lasting = ("pgherd_instance", "pgherd_pooler", "/patroni", "patroni.", " -D ")
         found = {pid: line for pid, line in self.pids(pod).items() if "pgherd_instance sampler" not in line}
         return {pid: line for pid, line in found.items() if any(word in line for word in lasting)}
 
     def kill_pod(self, pod: str) -> None:
-        """All processes of a pod, as when a machine loses power."""
+        """Kill all processes of a pod, as in a power loss."""
         kill_at_once(list(self.pids(pod)))
 
     # --- common ground ------------------------------------------------------------------------------------------
@@ -214,7 +214,7 @@ def operator_environment(namespace: str, watched: str) -> dict[str, str]:
 
 
 def merged(one: Mapping[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:
-    """Sections joined; ``other`` wins."""
+    """Merge two configurations by section. ``other`` wins."""
     both = {key: merged(one[key], other[key]) for key in one.keys() & other if isinstance(one[key], Mapping)}
     return {**one, **other, **both}
 

@@ -1,4 +1,4 @@
-"""Real PostgreSQL servers for tests: one data directory in a temporary folder, one address, stopped by its own pid."""
+"""Real PostgreSQL servers for tests. Each has a temporary data directory and is stopped by its PID."""
 
 from __future__ import annotations
 

@@ -58,7 +58,7 @@ class Promotions:
         return [f"{scope}: {broken}" for broken in RULES[part](cluster, annotations)]
 
     def leader(self, scope: str) -> str:
-        """The member that leads or led last; empty when none ever did."""
+        """Return the current or last leader, or "" if there was none."""
         return self.clusters[scope].leader if scope in self.clusters else ""
 
     def forget_order(self) -> None:

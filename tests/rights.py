@@ -63,7 +63,7 @@ class Used:
 
 
 def used(logs: Sequence[Path], user: str, bound: str = "", since: int = 0) -> Used:
-    """What a user did according to audit logs, after their first ``since`` bytes.
+    """Return a user's requests in the audit logs, after their first ``since`` bytes.
 
     ``bound`` is the role that its role bindings refer to.
     """

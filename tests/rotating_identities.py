@@ -122,7 +122,7 @@ class _Service(BaseHTTPRequestHandler):
 
 @contextmanager
 def identity(folder: Path) -> Iterator[tuple[Identity, str, str]]:
-    """(the identity of a pod, the address of its services, the same with TLS). ``folder/authority.crt`` verifies it."""
+    """Yield a pod's identity, and its services' addresses without and with TLS. The CA is ``folder/authority.crt``."""
 
     class Service(_Service):
         identity = Identity(folder / "token")
@@ -145,7 +145,7 @@ def identity(folder: Path) -> Iterator[tuple[Identity, str, str]]:
 
 
 class Blobs(BaseHTTPRequestHandler):
-    """As much of Azure's storage as a backup writes and reads, in memory. Azurite accepts no tokens without TLS."""
+    """The part of Azure Storage that a backup uses, in memory. Azurite accepts no tokens without TLS."""
 
     protocol_version = "HTTP/1.1"
     stored: ClassVar[dict[str, bytes]]

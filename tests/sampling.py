@@ -79,7 +79,7 @@ class Sampler:
         ]
 
     def wait_for_primary(self, among: set[str]) -> str:
-        """The first of these members that is seen writable from now on."""
+        """Wait until one of these members is writable, and return it."""
         begin = time.monotonic()
 
         def seen() -> str:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 @dataclass
 class Process:
-    """One process with its log; ``kill`` is SIGKILL to it alone."""
+    """A process with its log. ``kill`` sends SIGKILL only to that process."""
 
     command: list[str]
     log: Path

@@ -47,7 +47,7 @@ async def test_a_renewal_interrupts_no_client() -> None:
     assert not await connects(server, first.authorities, HOSTS[0])
 
 
-async def test_it_is_kept_in_a_secret_and_due_in_time() -> None:
+async def test_the_certificate_is_stored_in_a_secret_and_renewed_in_time() -> None:
     made = await make(HOSTS)
     manifest = made.manifest("herd", "pgherd-webhook")
     metadata = Metadata(name="pgherd-webhook", annotations=manifest["metadata"]["annotations"])
@@ -60,7 +60,7 @@ async def test_it_is_kept_in_a_secret_and_due_in_time() -> None:
     assert "PRIVATE" not in repr(made)
 
 
-def test_it_is_for_the_names_under_which_the_api_server_asks() -> None:
+def test_the_certificate_covers_the_names_that_the_api_server_uses() -> None:
     service = {"clientConfig": {"service": {"name": "pgherd", "namespace": "herd", "port": 443}}}
     assert hosts_of({"webhooks": [service, service]}) == ["pgherd.herd.svc"]
     assert hosts_of({"webhooks": [{"clientConfig": {"url": "https://127.0.0.1:9443/validate"}}]}) == ["127.0.0.1"]

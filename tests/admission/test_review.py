@@ -91,7 +91,7 @@ def test_a_deletion_needs_its_confirmation() -> None:
     ],
     ids=["another operator's", "going already", "its namespace goes"],
 )
-def test_whose_deletion_is_no_matter_of_ours(metadata: dict[str, Any], user: str) -> None:
+def test_deletions_that_are_not_ours_are_allowed(metadata: dict[str, Any], user: str) -> None:
     assert ask("DELETE", old=cluster(**metadata), user=user) == Verdict()
 
 
@@ -107,7 +107,7 @@ def test_a_configuration_is_checked_too() -> None:
     )
 
 
-def test_the_answer_has_the_form_that_the_api_server_reads() -> None:
+def test_the_response_is_a_valid_admission_review() -> None:
     request = {"uid": "7", "operation": "CREATE", "kind": {"kind": "postgresql"}, "object": cluster(BAD_ROLE)}
     policy = Policy(PROTECTED, "", TODAY)
     response = answer({"request": request}, policy)["response"]

@@ -69,7 +69,7 @@ class Herd:
         return answer.body
 
     def create(self, name: str, asks: str, **spec: Any) -> tuple[int, str]:
-        """HTTP status and message."""
+        """Return the HTTP status and the message."""
         body = {
             "apiVersion": "acid.zalan.do/v1",
             "kind": "postgresql",

@@ -1,4 +1,4 @@
-"""Ways to spoil a manifest, and ways to make a valid one."""
+"""Generates invalid and valid manifests."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ WRONG: list[Any] = [
 
 
 def leaves(value: Any, at: Place = ()) -> Iterator[Place]:
-    """Locations of all nodes below a document, leaves and branches."""
+    """Yield the path of every node in a document."""
     if at:
         yield at
     items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
@@ -46,7 +46,7 @@ STANDBY = {"standby_host": "a", "standby_port": "5432", "standby_primary_slot_na
 
 
 def complete() -> dict[str, Any]:
-    """Every field of the API at once, without a namespace."""
+    """Return a manifest with every field set, without a namespace."""
     document = full()
     document["spec"]["standby"] = dict(STANDBY)
     document["spec"] |= {"useLoadBalancer": True, "replicaLoadBalancer": True, "pod_priority_class_name": "x"}
@@ -58,7 +58,7 @@ LEAVES = list(leaves({"spec": complete()["spec"]}))
 
 
 def mutations(at: Place) -> Iterator[dict[str, Any]]:
-    """The complete manifest with one node replaced by each wrong value, and with it removed."""
+    """Yield the complete manifest with one node removed or replaced by each invalid value."""
     for wrong in [*WRONG, ...]:
         document = complete()
         parent: Any = document

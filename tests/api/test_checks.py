@@ -85,7 +85,7 @@ def test_good_manifests_pass(document: dict[str, Any]) -> None:
         ("a" * 52, None),
     ],
 )
-def test_names_that_no_service_can_have_stop_new_clusters_only(name: str, fix: str | None) -> None:
+def test_names_that_are_invalid_for_a_service_stop_only_new_clusters(name: str, fix: str | None) -> None:
     """A cluster that the Zalando operator created keeps running with any name."""
     cluster = parse_postgresql(named(name))
     faults = check_postgresql(cluster, CONFIG)
@@ -100,7 +100,7 @@ def test_the_name_that_a_fix_proposes_can_be_used(name: str) -> None:
 
 
 @pytest.mark.parametrize("suffix", ["-then", "-look", "-dump"])
-def test_the_usual_name_of_a_copy_can_be_used(suffix: str) -> None:
+def test_the_default_name_of_a_clone_is_valid(suffix: str) -> None:
     assert name_of_copy("acid-shop", suffix) == f"acid-shop{suffix}"
     copies = {name_of_copy("a" * 50 + end, suffix) for end in ("-b", "-c")}
     assert len(copies) == 2
@@ -135,13 +135,15 @@ def test_a_new_cluster_has_one_source() -> None:
     ],
     ids=str,
 )
-def test_a_section_that_counts_by_its_presence_is_not_switched_off(spec: dict[str, Any], path: str | None) -> None:
+def test_a_section_that_is_enabled_by_its_presence_cannot_be_switched_off(
+    spec: dict[str, Any], path: str | None
+) -> None:
     found = findings(Document(minimal(numberOfInstances=1, **spec), {}), CONFIG)
     assert [fault.path for fault in found.faults] == ([path] if path else [])
     assert len([fault for fault in (*found.faults, *found.remarks) if fault.path.endswith(".enabled")]) == 1
 
 
-def test_unknown_keys_with_the_nearest_known_one() -> None:
+def test_unknown_keys_get_the_nearest_known_key_as_a_suggestion() -> None:
     document = minimal(numberOfInstance=3, resources={"limit": {}}, env=[{"name": "a", "vale": "b"}], users={"x": []})
     document["spec"]["preparedDatabases"] = {"bar": {"schemas": {"data": {"defaultUser": True}}}}
     found = {fault.path: fault.fix for fault in unknown_keys(document)}

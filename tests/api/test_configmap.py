@@ -230,6 +230,6 @@ def test_no_data_is_the_built_in_configuration() -> None:
     assert parse_configmap({}).model_dump() == default_configuration().model_dump()
 
 
-def test_definitions_of_the_right_kind() -> None:
+def test_definitions_must_have_the_right_kind() -> None:
     text = '{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a"}}'
     assert parse_configmap({"pod_service_account_definition": text}).kubernetes.pod_service_account_definition == text

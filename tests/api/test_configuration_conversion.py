@@ -31,7 +31,7 @@ SAMPLES = {
 
 
 @pytest.mark.parametrize("name", SAMPLES)
-def test_there_and_back(name: str) -> None:
+def test_conversion_round_trip(name: str) -> None:
     config = SAMPLES[name]
     crd, lost_in_crd = to_crd(config)
     data, lost_in_text = to_configmap(config)

@@ -67,10 +67,10 @@ def test_the_list_is_complete() -> None:
     assert sum(option.defaults.crd for option in all_options().values()) == 196
 
 
-def test_states_are_those_of_the_reference() -> None:
+def test_option_states_match_the_zalando_operator() -> None:
     words = {"active": "active", "deprecated": "deprecated"}
     for path, record in reference_options().items():
-        if path != "repair_period":  # runs on a timer of its own here
+        if path != "repair_period":  # pgherd uses a separate timer
             assert all_options()[path].defaults.state.value == words.get(record["status"], "no effect")
 
 
@@ -79,7 +79,7 @@ def test_an_empty_value_of_these_options_counts_as_absent_in_the_crd_form(path: 
     option = all_options()[path]
     default = option.defaults.missing
     if {"enum", "pattern", "minimum"} & set(reference_options()[path]["constraints"]):
-        return  # the schema refuses an empty value, so that the question does not come up
+        return  # the schema refuses an empty value
     durations = reference_options()[path]["type"] == "duration"
     empty: Any = "0s" if durations else type(default)()
     given = {option.section: {option.key: empty}} if option.section else {option.key: empty}
@@ -117,7 +117,7 @@ def test_overrides_from_outside() -> None:
     assert config.origins["workers"] is Origin.GIVEN
 
 
-def test_the_crd_form_has_two_pooler_pods_at_least() -> None:
+def test_the_crd_form_has_at_least_two_pooler_pods() -> None:
     config = configuration(connection_pooler={"connection_pooler_number_of_instances": 1})
     assert config.connection_pooler.connection_pooler_number_of_instances == 2
     assert config.origins["connection_pooler.connection_pooler_number_of_instances"] is Origin.RAISED

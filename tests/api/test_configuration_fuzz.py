@@ -1,4 +1,4 @@
-"""Any input for the operator configuration and for teams: a model or named faults, never anything else."""
+"""Any operator configuration or team is either parsed or refused with named faults."""
 
 from __future__ import annotations
 

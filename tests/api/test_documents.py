@@ -107,7 +107,7 @@ def test_costs_are_those_that_the_planner_computes() -> None:
     assert cost_of("spec.sidecars.image") is Cost.ROLLING_UPDATE
 
 
-def test_fields_take_the_options_that_the_reference_names() -> None:
+def test_field_defaults_use_the_same_options_as_the_zalando_operator() -> None:
     for path, record in reference_fields().items():
         default = record["default"] or ""
         if default.startswith("option "):
@@ -171,7 +171,7 @@ def test_every_reason_belongs_to_a_condition() -> None:
     assert {reason for reasons in REASONS.values() for reason in reasons} == set(Reason)
 
 
-def test_descriptions_are_for_people_who_have_no_specification() -> None:
+def test_descriptions_do_not_cite_the_specification() -> None:
     for crd in crds():
         for path, node in flatten(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]).items():
             assert "spec api" not in node.description, path

@@ -1,4 +1,4 @@
-"""Any input for the `postgresql` resource: a model or named faults, never anything else."""
+"""Any `postgresql` resource is either parsed or refused with named faults."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pgherd.api import Postgresql, parse_postgresql, schema_faults
 
 @pytest.mark.parametrize("at", LEAVES, ids=lambda at: ".".join(map(str, at)))
 def test_every_leaf_changed_removed_or_extreme(at: Place) -> None:
-    """A fault names the changed place, something above or below it, or the new spelling of a removed one."""
+    """A fault names the changed path, its parent, its child, or the new spelling of a removed field."""
     for document in mutations(at):
         for fault in faults(document):
             assert fault.path.startswith("spec")

@@ -1,6 +1,6 @@
-"""A real kube-apiserver with our CRDs, and its verdicts beside ours: the same manifests stored, the same refused.
+"""A real kube-apiserver with our CRDs accepts and refuses the same manifests as our models.
 
-Dry runs on one server, so that hundreds of manifests take seconds.
+The tests use dry runs on one server, so that hundreds of manifests take seconds.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ def formatted_list(fault: Fault) -> bool:
 
 @pytest.mark.long
 def test_the_server_agrees_about_every_changed_leaf(server: KubeServer) -> None:
-    """Every third variation: enough to meet every node with several values, and quick."""
+    """Every third variation is enough to test each node with several values."""
     differing = []
     for index, document in enumerate(one for at in LEAVES for one in mutations(at)):
         if index % 3:
@@ -123,7 +123,7 @@ def test_formats_and_edges(server: KubeServer, spec: dict[str, Any]) -> None:
 
 
 def configurations() -> Iterator[dict[str, Any]]:
-    """Every option with every wrong value."""
+    """Yield every option with every invalid value."""
     for option in all_options().values():
         for wrong in [*WRONG, "5m", "10Gi", ["a"], {"a": "b"}]:
             body = {option.key: wrong}

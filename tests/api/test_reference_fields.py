@@ -38,18 +38,18 @@ def without_description(node: Node) -> Node:
 
 
 @pytest.mark.parametrize("path", sorted(reference_fields()))
-def test_every_field_of_the_reference(path: str) -> None:
+def test_every_zalando_field_exists(path: str) -> None:
     record = reference_fields()[path]
     want = expected(path, record["type"], record["constraints"], record["schema_default"])
     assert without_description(FIELDS[path]) == want
 
 
-def test_no_field_that_the_reference_does_not_have() -> None:
+def test_additional_fields_are_listed() -> None:
     more = {path for path in FIELDS if path not in reference_fields()}
     assert {path for path in more if not entries(path)} == set()
 
 
-def test_every_listed_difference_is_one() -> None:
+def test_every_listed_difference_is_real() -> None:
     nodes = {path: Node(one["type"], one["constraints"]) for path, one in reference_fields().items()}
     for path, one in reference_options().items():
         nodes[f"configuration.{path}"] = reference_option_node(one)
@@ -76,7 +76,7 @@ def reference_option_node(record: dict[str, Any]) -> Node:
 
 
 @pytest.mark.parametrize("path", sorted(path for path, one in reference_options().items() if one["crd_path"]))
-def test_every_option_of_the_reference(path: str) -> None:
+def test_every_zalando_option_exists(path: str) -> None:
     record = reference_options()[path]
     node = reference_option_node(record)
     full = f"configuration.{path}"
@@ -87,7 +87,7 @@ def test_every_option_of_the_reference(path: str) -> None:
         assert OPTIONS[f"{full}[].{item['name']}"].type == {"bool": "boolean"}.get(item["type"], "string")
 
 
-def test_no_option_that_the_reference_does_not_have() -> None:
+def test_additional_options_are_listed() -> None:
     known = {f"configuration.{path}" for path in reference_options()}
     sections = {path.rsplit(".", 1)[0] for path in known} | {"configuration"}
     leaves = {path for path in OPTIONS if path.startswith("configuration.") and not path.endswith(("[]", "{}"))}

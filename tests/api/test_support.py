@@ -144,7 +144,7 @@ def test_page_and_condition_agree(path: str) -> None:
     assert f"| `{path}` | [not yet](#missing) | {told.missing} |" in compatibility_page()
 
 
-def test_the_page_tells_of_nothing_else() -> None:
+def test_the_page_lists_only_known_gaps() -> None:
     told = {one.path for one in unhandled_fields(parse_postgresql(full()))}
     said = {path for path, word in ROWS if path.startswith("spec") and word == "not yet"}
     assert told == {path for path in said if path.rpartition(".")[0] not in said}

@@ -1,4 +1,4 @@
-"""Quantities, maintenance windows, names of namespaces: values with a meaning of their own."""
+"""Parsing of quantities, maintenance windows, namespaced names and versions."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_quantities(text: str, value: Fraction) -> None:
 @pytest.mark.parametrize(
     "text", ["", "x", "1 Gi", "Gi", "1gi", "1mi", "1ki", "1e", "--1", "1e9999", "10E", "9" * 30, "1e99999999999", "1_0"]
 )
-def test_not_quantities(text: str) -> None:
+def test_invalid_quantities(text: str) -> None:
     with pytest.raises(ValueError):
         quantity.parse(text)
 
@@ -96,7 +96,7 @@ def test_windows(text: str, window: Window) -> None:
 @pytest.mark.parametrize(
     "text", ["", "01:00", "Mon:02:00-01:00", "mon:01:00-02:00", "24:00-24:00", "01:60-02:00", "Mon:1:00-Tue:2:00"]
 )
-def test_not_windows(text: str) -> None:
+def test_invalid_windows(text: str) -> None:
     with pytest.raises(ValueError):
         parse_window(text)
 

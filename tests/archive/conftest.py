@@ -1,4 +1,4 @@
-"""Stores to test with: a folder always; object stores where PGHERD_TEST_STORES names them (``make test-archive``)."""
+"""Stores for tests: always a folder, plus the object stores in PGHERD_TEST_STORES (``make test-archive``)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def servers() -> Iterator[object_stores.Servers]:
 
 @pytest.fixture(scope="session")
 def storage() -> Iterator[Storage]:
-    """An imitation of Google's, for faults on demand."""
+    """An emulated Google Cloud Storage with faults on demand."""
     with google_storage() as storage:
         yield storage
 

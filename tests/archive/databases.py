@@ -1,6 +1,6 @@
 """Real PostgreSQL servers that archive into a folder, and servers on restored directories.
 
-WAL is archived by ``cp``: an archive may hold files that are not compressed. Servers listen on a Unix socket only.
+WAL is archived with ``cp``, because an archive may hold uncompressed files. Servers listen only on a Unix socket.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Database:
 
     @contextmanager
     def running(self, **settings: str) -> Iterator[psycopg.Connection[Any]]:
-        """The server until the end of the block, with a connection to it."""
+        """Run the server for the duration of the block, and yield a connection."""
         self.start(**settings)
         try:
             with self.connect() as connection:
@@ -67,7 +67,7 @@ class Database:
         desired = {"unix_socket_directories": str(self.folder), **_SETTINGS, **settings}
         options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in desired.items())
         log = self.folder / "log"
-        # Without pipes: the server would keep them open.
+        # Pipes would stay open in the server.
         command = [*_USER, str(binaries(self.major) / "bin" / "pg_ctl"), "-D", str(self.data), "-w"]
         command += ["-t", str(START_SECONDS), "-l", str(log), "-o", options, "start"]
         status = subprocess.run(command, check=False, stdout=subprocess.DEVNULL, cwd=self.folder).returncode
@@ -80,7 +80,7 @@ class Database:
         return psycopg.connect(self.conninfo, autocommit=True)
 
     def replayed(self, primary: psycopg.Connection[Any]) -> None:
-        """Wait until this replica has a checkpoint that the primary made last, so that a backup can start there."""
+        """Wait until this replica has the primary's latest checkpoint, so that a backup can start there."""
         question = "SELECT redo_lsn FROM pg_control_checkpoint()"
         desired, deadline = primary.execute(question).fetchone(), time.monotonic() + START_SECONDS
         with self.connect() as connection:
@@ -127,7 +127,7 @@ class Source:
 
     @property
     def archiving(self) -> Mapping[str, str]:
-        """Settings with which it archives."""
+        """Return the settings that enable archiving."""
         target = f"{self.root}/wal_005/%f"
         return {
             "archive_mode": "on",

@@ -42,7 +42,7 @@ def answer(status: int, code: str = "") -> str:
         (GenericError(answer(501, "NotImplemented")), NotSupported),
     ],
 )
-def test_the_code_of_an_answer_counts(error: Exception, kind: type[ArchiveError]) -> None:
+def test_errors_are_classified_by_their_code(error: Exception, kind: type[ArchiveError]) -> None:
     found = meaning(error, "a", "s3://bucket")
     assert type(found) is kind
     assert "secret" not in str(found)

@@ -45,7 +45,7 @@ def data(tmp_path: Path) -> Path:
 
 
 def ready(data: Path, name: str) -> Path:
-    """The file by which PostgreSQL says that this one waits."""
+    """Return the ``.ready`` file of a segment."""
     return data / "pg_wal" / "archive_status" / f"{name}.ready"
 
 
@@ -60,7 +60,7 @@ def names(variables: dict[str, str]) -> list[str]:
     return list(open_archive(variables).names())
 
 
-def test_one_question_sends_all_that_waits(data: Path, variables: dict[str, str]) -> None:
+def test_one_request_sends_all_waiting_segments(data: Path, variables: dict[str, str]) -> None:
     ready(data, WAITING[0]).unlink()
     Service.of(data, variables).push(WAITING[1])
     deadline = time.monotonic() + PATIENCE
@@ -69,7 +69,7 @@ def test_one_question_sends_all_that_waits(data: Path, variables: dict[str, str]
 
 
 def test_no_wal_is_sent_if_its_timeline_history_is_refused(data: Path, variables: dict[str, str]) -> None:
-    """Two members were promoted to the same number, and the other one came first."""
+    """Two members were promoted to the same timeline, and the other one archived first."""
     open_store(variables).write(f"wal_005/{WAITING[0]}.lz4", codec_of({}).encode([b"1\t0/1000000\tother"]))
     service = Service.of(data, variables)
     for _ in range(5):
@@ -78,8 +78,8 @@ def test_no_wal_is_sent_if_its_timeline_history_is_refused(data: Path, variables
     assert names(variables) == [WAITING[0]]
 
 
-def test_marks_of_an_earlier_process_count_for_nothing(data: Path, variables: dict[str, str]) -> None:
-    """The volume may be a copy, and belong to another cluster now."""
+def test_marks_of_an_earlier_process_are_ignored(data: Path, variables: dict[str, str]) -> None:
+    """The volume may be a copy that now belongs to another cluster."""
     folder = WalDirectory(data, str(open_store(variables)))
     folder.mark(WAITING[-1])
     Service.of(data, variables).push(WAITING[-1])
@@ -95,7 +95,7 @@ def test_a_standby_leaves_the_work_to_the_primary(standby: Path, variables: dict
     assert names(variables) == [WAITING[1]]
 
 
-def test_a_standby_that_is_promoted_sends_what_it_has(standby: Path, variables: dict[str, str]) -> None:
+def test_a_promoted_standby_sends_its_unarchived_wal(standby: Path, variables: dict[str, str]) -> None:
     with ThreadPoolExecutor(1) as thread:
         pushed = thread.submit(Service.of(standby, variables).push, WAITING[1])
         (standby / "standby.signal").unlink()
@@ -103,7 +103,7 @@ def test_a_standby_that_is_promoted_sends_what_it_has(standby: Path, variables: 
     assert WAITING[1] in names(variables)
 
 
-def test_a_standby_sends_what_the_primary_does_not(standby: Path, variables: dict[str, str]) -> None:
+def test_a_standby_sends_wal_that_the_primary_does_not_send(standby: Path, variables: dict[str, str]) -> None:
     for name in WAITING:
         os.utime(ready(standby, name), (0, 0))
     service = Service.of(standby, variables)
@@ -162,7 +162,7 @@ def test_prefetched_wal_is_removed_when_the_server_streams(standby: Path, monkey
     assert (ahead / WAITING[2]).exists()
     monkeypatch.setattr(archiver_service, "IDLE", 0)
     while ahead.exists():
-        # Others may be on their way still.
+        # Other files may still be downloading.
         service.check()
         assert time.monotonic() < deadline
 
@@ -173,7 +173,7 @@ def test_a_restore_archives_nothing(data: Path, variables: dict[str, str]) -> No
     assert names(variables) == []
 
 
-def test_trouble_is_noted_as_long_as_it_lasts(data: Path, variables: dict[str, str], no_store: WalArchive) -> None:
+def test_a_failure_is_reported_as_long_as_it_lasts(data: Path, variables: dict[str, str], no_store: WalArchive) -> None:
     """Three segments in two seconds, and none reaches the archive."""
     for number, name in enumerate(WAITING):
         os.utime(ready(data, name), (time.time() - number, time.time() - number))
@@ -205,7 +205,7 @@ def test_large_segments_fill_the_volume_sooner(data: Path) -> None:
     assert with_usual_ones is None or full < with_usual_ones
 
 
-def test_a_dead_archive_is_noticed_while_nothing_is_written(data: Path, no_store: WalArchive) -> None:
+def test_an_unreachable_archive_is_noticed_while_nothing_is_written(data: Path, no_store: WalArchive) -> None:
     service = Service(data, no_store, Volume(data, may_give_up=False))
     for name in WAITING:
         ready(data, name).unlink()
@@ -221,7 +221,7 @@ def no_store(data: Path) -> WalArchive:
     return open_archive({"WALG_FILE_PREFIX": str(data / "not-mounted")})
 
 
-def test_wal_is_given_up_only_where_that_is_allowed(data: Path, no_store: WalArchive) -> None:
+def test_wal_is_dropped_only_if_that_is_allowed(data: Path, no_store: WalArchive) -> None:
     """Every volume counts as full here."""
     careful = Service(data, no_store, Volume(data, may_give_up=False, full=0))
     with pytest.raises(Unavailable, match="not-mounted"):
@@ -235,7 +235,7 @@ def test_wal_is_given_up_only_where_that_is_allowed(data: Path, no_store: WalArc
 
 
 def somewhere_else(variables: dict[str, str], name: str) -> dict[str, str]:
-    """An archive of its own in the same store."""
+    """Return a separate archive in the same store."""
     places = {key: f"{value}/{name}" for key, value in variables.items() if key.endswith("_PREFIX")}
     if "WALG_FILE_PREFIX" in places:
         Path(places["WALG_FILE_PREFIX"]).mkdir()
@@ -244,10 +244,10 @@ def somewhere_else(variables: dict[str, str], name: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("variables", ["folder", *STORES], indirect=True)
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
-def test_killed_at_any_call_it_loses_nothing(
+def test_a_kill_at_any_call_loses_nothing(
     data: Path, variables: dict[str, str], tmp_path: Path, *, after: bool
 ) -> None:
-    """Marks tell the truth after each kill, and the next archiver finishes the work."""
+    """The marks are correct after each kill, and the next archiver finishes the work."""
     for fatal in itertools.count(1) if STORES else (2, 4):
         place = somewhere_else(variables, str(fatal))
         copy = tmp_path / str(fatal) / "data"

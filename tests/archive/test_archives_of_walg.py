@@ -41,7 +41,7 @@ def archive_of(name: str) -> Archive:
 
 
 def recover(name: str, target: Target, database: Database, desired: Choice | None = None) -> Choice:
-    """Restore, start and wait for the end of recovery; the server runs then."""
+    """Restore a backup, start the server and wait for the end of recovery."""
     archive = archive_of(name)
     found = target_search.find(archive, read_contents(archive), target)
     assert not isinstance(found, Impossible), found
@@ -94,7 +94,7 @@ def test_each_point_in_time_is_restored(name: str, timestamp: dict[str, Any], ki
     ],
     ids=["restore-point", "newest-timeline", "first-timeline"],
 )
-def test_a_name_and_the_ends_of_both_timelines(target: Target, ids: list[int]) -> None:
+def test_restore_to_a_named_point_and_to_the_end_of_both_timelines(target: Target, ids: list[int]) -> None:
     with place(17) as database:
         recover(CHAIN, target, database)
         try:
@@ -110,13 +110,13 @@ def test_a_time_before_the_increment_needs_the_full_backup() -> None:
     assert [backup.name for backup in choice.chain] == ["base_000000010000000000000002"]
 
 
-def test_a_transaction_is_found_by_its_number_of_64_bits() -> None:
+def test_a_transaction_is_found_by_its_64_bit_id() -> None:
     archive = archive_of(CHAIN)
     answer = target_search.find(archive, read_contents(archive), Target(transaction=746 + 2**32))
     assert not isinstance(answer, Impossible), answer
 
 
-def test_a_second_try_empties_no_folder_but_those_of_the_first(tmp_path: Path) -> None:
+def test_a_retry_empties_only_the_folders_of_the_first_attempt(tmp_path: Path) -> None:
     """The retry omits the tablespace mapping, and the original location belongs to the running server."""
     archive = archive_of("zstd-tablespace-pg18")
     (backup,) = read_contents(archive).backups

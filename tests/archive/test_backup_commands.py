@@ -52,7 +52,7 @@ def test_notes_for_a_backup_are_json() -> None:
         policy_of({"WALG_SENTINEL_USER_DATA": "nightly"})
 
 
-def test_lists_for_people_and_programs(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_backups_are_listed_as_text_and_as_json(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["list"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].split() == ["2026-12-17", "07:25:20", "UTC", "full", "4.1", "MB", FULL]
@@ -69,7 +69,9 @@ def test_lists_for_people_and_programs(archive: Path, capsys: pytest.CaptureFixt
     assert json.loads(capsys.readouterr().out)[0]["start"] == "2026-12-17T07:25:20.159410+00:00"
 
 
-def test_an_impossible_target_is_refused_with_the_nearest(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_impossible_target_is_refused_with_the_nearest_possible_one(
+    archive: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["restore", "/nowhere", "--at", "2026-12-17 07:00 UTC"]) == 2
     assert "no backup was finished before" in (message := capsys.readouterr().err)
     assert "nearest possible target is 2026-12-17 07:25:20.159410+00:00" in message
@@ -88,7 +90,7 @@ def test_a_flipped_byte_is_noticed(archive: Path, capsys: pytest.CaptureFixture[
     assert "part_001.tar.lz4" in capsys.readouterr().out
 
 
-def test_deleting_is_shown_first(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_deletion_is_previewed_first(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
     command = ["delete", "--keep", "2", "--days", "0"]
     assert main(command) == 0
     assert "nothing to delete" in capsys.readouterr().out
@@ -118,7 +120,7 @@ FOUR = contents([FIRST, BETWEEN, SECOND, LAST], range(5, 50))
         ("everything", [LAST, SECOND, BETWEEN, FIRST]),
     ],
 )
-def test_calls_of_walg_delete_what_it_would(call: str, deleted: list[object]) -> None:
+def test_walg_commands_delete_the_same_backups_as_walg(call: str, deleted: list[object]) -> None:
     what, *words = call.split()
     assert deletion_of(FOUR, what, words).backups == tuple(backup.name for backup in deleted)  # type: ignore[attr-defined]
 
@@ -130,7 +132,7 @@ def test_retention_does_not_prefer_an_unrestorable_backup() -> None:
     assert deletion_of(archive, "retain", ["FULL", "1"]).backups == ()
 
 
-def test_calls_that_name_nothing_delete_nothing() -> None:
+def test_commands_without_a_target_delete_nothing() -> None:
     with pytest.raises(Missing):
         deletion_of(FOUR, "before", ["tomorrow"])
     with pytest.raises(Missing):

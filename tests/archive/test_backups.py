@@ -1,7 +1,7 @@
-"""Base backups of real servers, restored and proved before the first start.
+"""Base backups of real servers, restored and verified before the first start.
 
-Replay hides a broken restore: page images in the WAL bring lost files back. So directories are judged by
-``pg_verifybackup``, or compared with an idle source, before a server sees them.
+Replay hides a broken restore, because page images in the WAL bring lost files back. So each directory is checked with
+``pg_verifybackup``, or compared with an idle source, before a server starts on it.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def restored(source: Source, target: Target, database: Database, places: dict[st
 
 
 @pytest.mark.parametrize("major", [14, *(pytest.param(major, marks=only_in_all) for major in range(15, 19))])
-def test_a_full_backup_is_proved_and_starts(major: int) -> None:
+def test_a_full_backup_is_verified_and_starts(major: int) -> None:
     with source(major) as original, place(major) as copy:
         with original.database.running(**original.archiving) as connection:
             connection.execute(
@@ -54,7 +54,7 @@ def test_a_full_backup_is_proved_and_starts(major: int) -> None:
             connection.execute("SELECT pg_switch_wal()")
         folder = f"basebackups_005/{made.name}/tar_partitions"
         assert len(original.archive.store.listing(folder).objects) > 4
-        # Other programs store these files, and earlier versions did in increments.
+        # Other programs store these files, and so did the increments of earlier versions.
         signals = [tar.small_file(f"/{name}", b"") for name in ("standby.signal", "recovery.signal", "postmaster.pid")]
         original.archive.store.write(f"{folder}/part_099.tar", [*signals, tar.END])
 
@@ -67,7 +67,7 @@ def test_a_full_backup_is_proved_and_starts(major: int) -> None:
             assert connection.execute("SELECT count(*) FROM event").fetchone() == (10,)
 
 
-def test_an_object_store_gives_back_what_it_got(variables: dict[str, str]) -> None:
+def test_a_backup_in_an_object_store_is_restored_unchanged(variables: dict[str, str]) -> None:
     if "WALG_FILE_PREFIX" in variables:
         pytest.skip("a folder is what all other tests use")
     archive = open_archive(variables)
@@ -86,7 +86,7 @@ def test_an_object_store_gives_back_what_it_got(variables: dict[str, str]) -> No
 
 CHAIN = backup.Policy(copy=SMALL_PARTS)
 _NOT_COMPARED = {"pg_control", "pg_internal.init", "backup_manifest", "postmaster.opts"}
-"""Written by the source after the backup, or by a restore."""
+"""Files that the source writes after the backup, or that a restore writes."""
 
 
 def relations(data: Path) -> dict[str, bytes]:
@@ -97,7 +97,7 @@ def relations(data: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("major", [pytest.param(17, marks=only_in_all), 18])
-def test_a_chain_is_the_idle_source_byte_for_byte(major: int) -> None:
+def test_a_restored_chain_equals_the_idle_source_byte_for_byte(major: int) -> None:
     with source(major) as original, place(major) as copy:
         database, archive = original.database, original.archive
         (database.folder / "space").mkdir(mode=0o700)
@@ -146,7 +146,7 @@ def test_a_chain_is_the_idle_source_byte_for_byte(major: int) -> None:
 
 
 def test_a_tablespace_that_was_dropped_since_the_full_backup() -> None:
-    """PostgreSQL ends with a panic when it finds a folder of it."""
+    """PostgreSQL panics if it finds a folder of that tablespace."""
     with source(18) as original, place(18) as copy:
         database, archive = original.database, original.archive
         (database.folder / "space").mkdir(mode=0o700)
@@ -231,7 +231,7 @@ def test_a_replica_takes_backups_and_continues_after_its_promotion() -> None:
             assert connection.execute("SELECT count(*), sum(n) FROM event").fetchone() == expected
 
 
-def test_an_increment_that_the_server_breaks_off_becomes_a_full_backup() -> None:
+def test_an_increment_that_the_server_aborts_becomes_a_full_backup() -> None:
     with source(18) as original:
         database, archive = original.database, original.archive
         with database.running(**original.archiving, summarize_wal="on") as connection:
@@ -257,7 +257,7 @@ def test_the_first_backup_of_a_cluster_with_small_segments() -> None:
         assert isinstance(choose(read_contents(original.archive), Target(lsn=made.finish_lsn)), Choice)
 
 
-def test_a_backup_that_a_new_timeline_cuts_in_two_is_refused() -> None:
+def test_a_backup_that_spans_two_timelines_is_refused() -> None:
     """Its name has one timeline, and recovery would not find all of its WAL there."""
     with source(17) as original, place(17) as replica:
         primary = original.database
@@ -286,7 +286,7 @@ def test_a_backup_that_a_new_timeline_cuts_in_two_is_refused() -> None:
 
 
 class Meanwhile:
-    """Passes calls on; before the first object is written something happens at the server."""
+    """Forwards all calls, and acts on the server before the first object is written."""
 
     def __init__(self, store: Any, happens: Callable[[], None]) -> None:
         self._store, self._happens = store, happens

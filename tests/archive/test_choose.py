@@ -42,16 +42,16 @@ def refused(archive: Contents, target: Target) -> Impossible:
         (Target(immediate=True), [FIRST, SECOND, THIRD]),
     ],
 )
-def test_the_newest_backup_that_was_finished_before(target: Target, chain: list[object]) -> None:
+def test_the_newest_backup_that_finished_before_the_target_is_chosen(target: Target, chain: list[object]) -> None:
     assert chosen(WHOLE, target) == [backup.name for backup in chain]  # type: ignore[attr-defined]
 
 
-def test_before_the_first_backup_its_end_is_the_nearest() -> None:
+def test_a_target_before_the_first_backup_is_refused_with_its_end_time() -> None:
     answer = refused(WHOLE, Target(time=time_of(6)))
     assert answer == Impossible("no backup was finished before 2026-01-01 06:00:00+00:00", Target(time=FIRST.finished))
 
 
-def test_after_the_archived_wal_its_end_is_the_nearest() -> None:
+def test_a_target_after_the_archived_wal_is_refused_with_its_end_time() -> None:
     answer = refused(WHOLE, Target(time=time_of(50)))
     assert answer.nearest == Target(time=time_of(39))
     assert "lacks the WAL file 000000010000000000000028" in answer.reason
@@ -70,18 +70,18 @@ def test_a_gap_in_the_wal_is_named_and_not_crossed() -> None:
     ]
 
 
-def test_the_end_of_the_archive_is_never_an_end_before_a_gap() -> None:
+def test_the_latest_restorable_time_is_never_before_a_gap() -> None:
     archive = contents([FIRST], [*range(5, 25), *range(26, 40)])
     assert "lacks the WAL file 000000010000000000000019" in refused(archive, Target()).reason
 
 
-def test_without_its_own_wal_a_backup_is_nothing() -> None:
+def test_a_backup_without_its_wal_is_not_restorable() -> None:
     archive = contents([FIRST, SECOND], [*range(5, 20), *range(21, 40)])
     assert chosen(archive, Target(time=time_of(15))) == [FIRST.name]
     assert isinstance(choose(archive, Target(time=time_of(25))), Impossible)
 
 
-def test_an_increment_whose_parent_is_gone_is_passed_over() -> None:
+def test_an_increment_without_its_parent_is_skipped() -> None:
     again = full_backup(15)
     archive = contents([FIRST, again, THIRD], range(5, 40))
     assert chosen(archive, Target()) == [again.name]
@@ -91,7 +91,7 @@ def test_an_increment_whose_parent_is_gone_is_passed_over() -> None:
 PROMOTED = contents([FIRST, SECOND, THIRD], range(5, 40), {2: range(25, 45)}, t2=f"1\t0/{25 * SEGMENT_SIZE + 100:X}\tx")
 
 
-def test_a_backup_that_the_newest_timeline_left_out_is_passed_over() -> None:
+def test_a_backup_outside_the_newest_timeline_is_skipped() -> None:
     assert chosen(PROMOTED, Target()) == [FIRST.name, SECOND.name]
     assert chosen(PROMOTED, Target(timeline=1)) == [FIRST.name, SECOND.name, THIRD.name]
 
@@ -116,7 +116,7 @@ def test_a_time_before_the_data_was_swapped_is_still_restorable() -> None:
     assert refused(archive, Target(time=time_of(36))).nearest == Target(time=time_of(34))
 
 
-def test_a_timeline_that_was_given_up_is_no_history_of_its_own() -> None:
+def test_an_abandoned_timeline_is_not_a_separate_history() -> None:
     archive = contents(
         [FIRST], range(5, 20), {2: range(12, 40), 3: range(15, 25)}, t2="1\t0/C000000\n", t3="1\t0/F000000\n"
     )
@@ -124,7 +124,7 @@ def test_a_timeline_that_was_given_up_is_no_history_of_its_own() -> None:
 
 
 def test_if_two_histories_contain_a_time_the_later_one_is_used() -> None:
-    """The data of timeline 2 served from 20 to 25, and then those of timeline 1 came back."""
+    """Timeline 2 served from 20 to 25. Then the cluster returned to the data of timeline 1."""
     given_up = full_backup(21, timeline=2)
     archive = contents([FIRST, given_up], range(5, 40), {2: range(20, 26)}, t2="# new history\n")
     assert chosen(archive, Target(time=time_of(24))) == [FIRST.name]

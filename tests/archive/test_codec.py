@@ -55,7 +55,7 @@ def test_segments_and_large_files_can_be_read(method: str, name: str, files: dic
 
 
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "none"])
-def test_a_stream_that_was_cut_off_is_an_error(method: str) -> None:
+def test_a_truncated_stream_is_an_error(method: str) -> None:
     codec = codec_of({"WALG_COMPRESSION_METHOD": method})
     stored = b"".join(codec.encode([CONTENT]))
     for length in (0, 1, len(stored) // 2, len(stored) - 1):
@@ -72,7 +72,7 @@ def test_a_changed_byte_is_an_error(method: str) -> None:
         list(codec.decode("part" + codec.suffix, pieces(bytes(stored))))
 
 
-def test_gigabytes_of_zeros_come_in_pieces() -> None:
+def test_gigabytes_of_zeros_are_read_in_chunks() -> None:
     codec = codec_of({"WALG_COMPRESSION_METHOD": "zstd"})
     megabyte = bytes(1 << 20)
     stored = b"".join(codec.encode(megabyte for _ in range(64)))
@@ -81,20 +81,20 @@ def test_gigabytes_of_zeros_come_in_pieces() -> None:
     assert max(sizes) <= OUTPUT
 
 
-def test_joined_frames_are_one_content() -> None:
+def test_concatenated_frames_are_read_as_one_stream() -> None:
     codec = codec_of({})
     stored = b"".join([*codec.encode([b"one "]), *codec.encode([b"two"])])
     assert b"".join(codec.decode("part.lz4", [stored])) == b"one two"
 
 
-def test_an_object_is_sought_under_the_configured_extension_first() -> None:
+def test_the_configured_extension_is_tried_first() -> None:
     names = codec_of({"WALG_COMPRESSION_METHOD": "zstd"}).names("00000002.history")
     assert names[:2] == ["00000002.history.zst", "00000002.history.lz4"]
     assert names[-1] == "00000002.history"
     assert [split_name(name)[0] for name in names] == ["00000002.history"] * len(names)
 
 
-def test_an_unknown_method_names_those_there_are() -> None:
+def test_an_unknown_method_is_refused_with_the_known_ones() -> None:
     with pytest.raises(ConfigurationError, match="WALG_COMPRESSION_METHOD is 'zip'; use one of lz4, zstd"):
         codec_of({"WALG_COMPRESSION_METHOD": "zip"})
 

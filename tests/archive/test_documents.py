@@ -58,14 +58,14 @@ def test_version_1_has_its_times_in_the_other_document() -> None:
     assert list(sentinel.read_files([text])) == [("base/1/1259", Content.UNCHANGED)]
 
 
-def test_wal_e_knew_positions_only() -> None:
+def test_wal_e_documents_have_only_positions() -> None:
     text = b'{"wal_segment_backup_stop": "000000010000000000000003", "wal_segment_offset_backup_stop": "00000120"}'
     backup = sentinel.parse("base_000000010000000000000002_00000040", text, None, STORED)
     assert (backup.start_lsn, backup.finish_lsn, backup.finished) == (0x2000040, 0x3000120, STORED)
 
 
 @pytest.mark.parametrize("text", [b"[]", b"{}", b'{"LSN": 1, "DeltaFrom": "base_000000010000000000000002"}'])
-def test_a_document_that_lacks_something_is_refused(text: bytes) -> None:
+def test_an_incomplete_document_is_refused(text: bytes) -> None:
     with pytest.raises(ValueError, match="the sentinel of"):
         sentinel.parse("base_000000010000000000000002", text, None, STORED)
 
@@ -92,7 +92,7 @@ def test_one_collection_of_a_document(size: int) -> None:
     assert list(json_stream.entries(pieces(text, size), "absent")) == []
 
 
-def test_a_document_that_was_cut_off_is_an_error() -> None:
+def test_a_truncated_document_is_an_error() -> None:
     with pytest.raises(ValueError):
         list(json_stream.entries([b'{"list": [1, 2'], "list"))
 
@@ -113,7 +113,7 @@ def test_the_base_of_an_increment_has_relations_only() -> None:
     assert json.loads(base)["WAL-Ranges"] == [{"Timeline": 1, "Start-LSN": "0/2000028", "End-LSN": "0/2000120"}]
 
 
-def test_a_name_that_is_no_utf_8_stays_what_it_is() -> None:
+def test_a_name_that_is_not_utf_8_is_preserved() -> None:
     backup = read(SENTINELS[0])
     text = b"".join(manifest.manifest(backup, [Entry("caf\udce9", 1, 0)]))
     assert json.loads(text)["Files"][0]["Encoded-Path"] == "636166e9"

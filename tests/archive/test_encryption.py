@@ -58,7 +58,7 @@ def test_encrypted_data_can_be_read_only_with_the_key(keys: dict[str, str]) -> N
         list(codec_of(OTHER).decode("part.lz4", [stored]))
 
 
-def test_a_cut_off_or_changed_stream_is_an_error(keys: dict[str, str]) -> None:
+def test_a_truncated_or_changed_stream_is_an_error(keys: dict[str, str]) -> None:
     codec = codec_of({**keys, "WALG_COMPRESSION_METHOD": "none"})
     stored = b"".join(codec.encode(CONTENT))
     for damaged in (b"", stored[:5], stored[: len(stored) // 2], stored[:-1], stored[:500] + b"!" + stored[501:]):
@@ -66,12 +66,12 @@ def test_a_cut_off_or_changed_stream_is_an_error(keys: dict[str, str]) -> None:
             list(codec.decode("part", [damaged]))
 
 
-def test_an_error_of_the_content_is_the_callers(keys: dict[str, str]) -> None:
+def test_an_error_in_the_source_stream_reaches_the_caller(keys: dict[str, str]) -> None:
     with pytest.raises(ZeroDivisionError):
         list(codec_of(keys).encode(bytes(1 // (3 - number)) for number in range(4)))
 
 
-def test_gpg_reads_what_we_write_and_writes_what_we_read(home: Path) -> None:
+def test_gpg_and_pgarchive_read_each_others_output(home: Path) -> None:
     key = gpg(home, "--armor", "--export-secret-keys").decode()
     codec = codec_of({"WALG_PGP_KEY": key, "WALG_PGP_KEY_PASSPHRASE": "pass phrase", "WALG_COMPRESSION_METHOD": "none"})
     assert gpg(home, "--decrypt", content=b"".join(codec.encode(CONTENT))) == b"".join(CONTENT)
@@ -81,13 +81,13 @@ def test_gpg_reads_what_we_write_and_writes_what_we_read(home: Path) -> None:
 
 @pytest.mark.parametrize("length", [0, 1, MESSAGE - 1, MESSAGE, MESSAGE + 1, 3 * MESSAGE])
 def test_only_the_last_message_of_libsodium_is_short_and_final(length: int) -> None:
-    """24 bytes of header, and 17 for each message, of which even an empty content has one."""
+    """The header has 24 bytes, and each message adds 17. Even empty content has one message."""
     stored = b"".join(Libsodium(bytes(32)).encrypt([bytes(length)]))
     assert len(stored) == 24 + length + 17 * max(1, -(-length // MESSAGE))
     assert b"".join(Libsodium(bytes(32)).decrypt([stored])) == bytes(length)
 
 
-def test_keys_of_libsodium_are_cut_filled_or_decoded() -> None:
+def test_libsodium_keys_are_truncated_padded_or_decoded() -> None:
     raw = bytes(range(32))
     stored = b"".join(codec_of({"WALG_LIBSODIUM_KEY": raw.hex(), "WALG_LIBSODIUM_KEY_TRANSFORM": "hex"}).encode([b"1"]))
     in_base64 = {"WALG_LIBSODIUM_KEY": base64.b64encode(raw).decode(), "WALG_LIBSODIUM_KEY_TRANSFORM": "base64"}
@@ -111,7 +111,7 @@ def test_a_key_that_cannot_be_used_is_named_and_not_shown() -> None:
 
 
 def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) -> None:
-    """Existing objects are readable only without the key; new backups and WAL go on."""
+    """Existing objects are readable only without the key. New backups and WAL are still archived."""
     shutil.copytree(Path(__file__).parent / "walg" / "lz4-chain-pg17", tmp_path / "archive")
     clear = {"WALG_FILE_PREFIX": str(tmp_path / "archive")}
     archive = open_archive({**clear, **SODIUM})
@@ -142,7 +142,7 @@ def test_an_increment_needs_a_parent_with_the_same_key(tmp_path: Path, home: Pat
 
 
 @pytest.mark.cluster
-def test_no_chain_is_encrypted_in_part() -> None:
+def test_no_chain_is_partly_encrypted() -> None:
     with source(18) as original:
         database = original.database
         with database.running(**original.archiving, summarize_wal="on"):

@@ -34,7 +34,7 @@ def test_transient_faults_are_retried(faulty: tuple[Storage, Store], faults: Fau
     assert faults.errors == faults.cut == 0
 
 
-def test_a_store_that_keeps_failing_is_given_up(faulty: tuple[Storage, Store]) -> None:
+def test_retries_end_if_a_store_keeps_failing(faulty: tuple[Storage, Store]) -> None:
     storage, _ = faulty
     store = open_store(storage.variables("path"), patience=1)
     storage.faults = Faults(errors=10**6)
@@ -43,8 +43,8 @@ def test_a_store_that_keeps_failing_is_given_up(faulty: tuple[Storage, Store]) -
     assert storage.objects == {}
 
 
-def test_a_full_folder_keeps_no_half_object(tmp_path: Path) -> None:
-    """No file may grow beyond a megabyte here, which the store meets as it would meet a full disk."""
+def test_a_full_folder_keeps_no_partial_object(tmp_path: Path) -> None:
+    """A file size limit of one megabyte simulates a full disk."""
     store = open_store({"WALG_FILE_PREFIX": str(tmp_path)})
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, limits[1]))

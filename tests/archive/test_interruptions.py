@@ -32,7 +32,7 @@ RESTORE = restore.Options(threads=2, sync=False)
 
 
 class KillingStore:
-    """Passes calls on, and kills its process before or after one of them."""
+    """Forwards all calls, and kills its process before or after one of them."""
 
     def __init__(self, store: Any, call: int, *, after: bool) -> None:
         self._store, self._left, self._after = store, call, after
@@ -56,7 +56,7 @@ class KillingStore:
 
 
 def killed(archive: Archive, call: int, after: bool, work: Callable[[Archive], object]) -> bool:
-    """Work in a process of its own. False when it came to its end before that call."""
+    """Run the work in a separate process. Return False if it finished before that call."""
     child = os.fork()
     if not child:
         status = 1
@@ -71,7 +71,7 @@ def killed(archive: Archive, call: int, after: bool, work: Callable[[Archive], o
 
 
 def calls() -> Iterator[int]:
-    """Their numbers: all, or each twelfth."""
+    """Return the numbers of the calls to interrupt: all, or every twelfth."""
     return iter(range(1, 1000) if ALL else range(1, 1000, 12))
 
 
@@ -87,7 +87,7 @@ def back_up(archive: Archive, database: Database) -> object:
 
 
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
-def test_a_killed_backup_is_none_or_whole(running: Source, after: bool) -> None:
+def test_a_killed_backup_is_absent_or_complete(running: Source, after: bool) -> None:
     database, archive = running.database, running.archive
     for call in calls():
         known = set(read_contents(archive).by_name)
@@ -129,7 +129,7 @@ def test_a_killed_restore_cannot_start_and_is_repeated_in_place(running: Source,
 
 
 class Speechless:
-    """Passes calls on; the answer to ``create`` is lost."""
+    """Forwards all calls, and loses the response to ``create``."""
 
     def __init__(self, store: Any) -> None:
         self._store = store
@@ -143,7 +143,7 @@ class Speechless:
             raise Unavailable(f"{name}: no answer")
 
 
-def test_a_backup_whose_last_answer_is_lost_is_whole(running: Source) -> None:
+def test_a_backup_is_complete_although_its_last_response_is_lost(running: Source) -> None:
     archive = running.archive
     known = set(read_contents(archive).by_name)
     with pytest.raises(Unavailable):
@@ -153,7 +153,7 @@ def test_a_backup_whose_last_answer_is_lost_is_whole(running: Source) -> None:
     assert [found for found in problems(archive, contents, contents.by_name[name], 2) if "WAL file" not in found] == []
 
 
-def test_only_one_makes_a_backup_of_one_name(store: Store) -> None:
+def test_only_one_member_creates_a_backup_with_a_given_name(store: Store) -> None:
     """Two replicas start at the same checkpoint."""
     archive, name = Archive(store, codec_of({})), BackupName("000000010000000000000002")
     with Draft(archive, name) as first:
@@ -165,7 +165,7 @@ def test_only_one_makes_a_backup_of_one_name(store: Store) -> None:
     assert list(store.tree(name.directory)) == []
 
 
-def test_a_backup_that_was_given_up_is_taken_again(tmp_path: Path) -> None:
+def test_an_abandoned_backup_is_taken_again(tmp_path: Path) -> None:
     archive, name = open_archive({"WALG_FILE_PREFIX": str(tmp_path)}), BackupName("000000010000000000000002")
     for left in ("maker", "tar_partitions/part_007.tar.lz4"):
         archive.store.write(f"{name.directory}/{left}", [b"."])

@@ -44,12 +44,12 @@ def test_a_protection_that_is_not_supported_is_refused(variables: dict[str, str]
         open_store(variables)
 
 
-def test_a_protection_of_another_store_is_no_fault() -> None:
+def test_a_protection_setting_for_another_store_is_ignored() -> None:
     open_store({**S3, "GCS_ENCRYPTION_KEY": "key", "S3_RETENTION_PERIOD": "-1"})
 
 
 def test_archiving_works_without_a_retention_lock() -> None:
-    """The operator warns of it. No archive at all would be worse."""
+    """The operator warns about it. Not archiving at all would be worse."""
     open_store({**S3, "S3_RETENTION_PERIOD": "86400"})
 
 
@@ -79,7 +79,7 @@ def test_a_refused_setting_does_not_stop_a_server_that_may_sacrifice_its_archive
 
 
 @pytest.mark.parametrize("given", [KEY, base64.b64encode(KEY.encode()).decode()])
-def test_the_key_of_a_customer_of_s3(given: str) -> None:
+def test_s3_customer_keys(given: str) -> None:
     location = locate({**S3, "WALG_S3_SSE_C": given, "WALG_S3_SSE": "AES256"})
     assert location.options["server_side_encryption"] == "sse-c"
     assert base64.b64decode(str(location.options["sse_customer_key_base64"])) == KEY.encode()
@@ -98,14 +98,14 @@ def test_objects_with_a_customers_key_are_read_with_it_only(scripted: tuple[Scri
             b"".join(open_store(variables).read(name))
 
 
-def test_a_key_of_kms_implies_its_kind_of_encryption() -> None:
+def test_a_kms_key_implies_kms_encryption() -> None:
     for kind in ("", "AES256"):
         options = locate({**S3, "WALG_S3_SSE": kind, "WALG_S3_SSE_KMS_ID": "arn"}).options
         assert (options["server_side_encryption"], options["sse_kms_key_id"]) == ("aws:kms", "arn")
 
 
 def test_each_upload_to_amazon_has_a_checksum(scripted: tuple[ScriptedStore, dict[str, str]]) -> None:
-    """Buckets with Object Lock refuse others. Stores of other makers get one on request."""
+    """Buckets with Object Lock require checksums. Other vendors' stores get them on request."""
     assert locate(S3).options["checksum_algorithm"] == "SHA256"
     endpoint = {"AWS_ENDPOINT": "https://bucket.vpce-1a-2b.s3.eu-west-1.vpce.amazonaws.com"}
     assert locate({**S3, **endpoint}).options["checksum_algorithm"] == "SHA256"
@@ -120,7 +120,7 @@ def test_each_upload_to_amazon_has_a_checksum(scripted: tuple[ScriptedStore, dic
     assert [stored.name for stored in store.listing("").objects] == ["large", "new", "small"]
 
 
-def test_all_credentials_of_a_pod_at_amazon_are_passed_on() -> None:
+def test_all_aws_credentials_of_a_pod_are_passed_on() -> None:
     pod_identity = {
         "AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1:1/v1/credentials",
         "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/token",
@@ -172,14 +172,14 @@ def test_the_identity_of_a_pod_at_azure(given: dict[str, str], expected: dict[st
         ({"audience": "a", "subject_token_type": "b", "token_url": "c"}, "whose credential_source is not a file"),
     ],
 )
-def test_a_federation_of_google_that_cannot_be_used(document: dict[str, object], problem: str, tmp_path: Path) -> None:
+def test_an_unusable_google_federation_is_refused(document: dict[str, object], problem: str, tmp_path: Path) -> None:
     file = tmp_path / "credentials.json"
     file.write_text(json.dumps({"type": "external_account", **document}))
     with pytest.raises(ConfigurationError, match=problem):
         open_store({**GOOGLE, "GOOGLE_APPLICATION_CREDENTIALS": str(file)})
 
 
-def test_clouds_of_their_own() -> None:
+def test_sovereign_clouds() -> None:
     suffix = {"AZURE_ENDPOINT_SUFFIX": "local.azurestack.external", "AZURE_ENVIRONMENT_NAME": "AzureChinaCloud"}
     assert locate({**AZURE, **suffix}).options["endpoint"] == "https://account.blob.local.azurestack.external"
     china = locate({**S3, "AWS_REGION": "cn-north-1"}).options

@@ -35,7 +35,7 @@ def test_the_next_segment_crosses_four_gigabytes() -> None:
     assert str(Segment.parse("0000000100000001000000FF").plus(1)) == "000000010000000200000000"
 
 
-def test_a_name_that_this_segment_size_cannot_have_is_refused() -> None:
+def test_a_name_that_is_impossible_for_the_segment_size_is_refused() -> None:
     with pytest.raises(ValueError, match="of 67108864 bytes"):
         Segment.parse("000000010000000000000040", 64 * MB)
 
@@ -54,7 +54,7 @@ def test_recovery_reads_the_newest_timeline_that_has_the_segment() -> None:
     ]
 
 
-def test_a_position_behind_the_point_at_which_a_timeline_was_left_is_not_on_the_way() -> None:
+def test_a_position_after_a_timeline_switch_is_not_in_the_history() -> None:
     assert THIRD.includes(1, parse_lsn("0/60000E8"))
     assert not THIRD.includes(1, parse_lsn("0/60000E9"))
     assert THIRD.includes(3, parse_lsn("5/0"))

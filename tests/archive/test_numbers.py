@@ -20,12 +20,12 @@ def test_a_number_has_no_unit(name: str) -> None:
 @pytest.mark.parametrize(
     "text", ["0 1 * * *", "*/15 2-4,6 1 JAN mon-fri", "@weekly", "0 0 L * *", "0 0 * * 5#2", "0 0 ? * 7", ""]
 )
-def test_schedules_that_cron_reads(text: str) -> None:
+def test_valid_schedules(text: str) -> None:
     assert len(schedule({"BACKUP_SCHEDULE": text}).split()) == 5
 
 
 @pytest.mark.parametrize("text", ["daily", "1 2 3", "60 1 * * *", "0 24 * * *", "0 1 * * * * *", "0 1 * * 8", "@noon"])
-def test_schedules_that_are_none(text: str) -> None:
+def test_invalid_schedules(text: str) -> None:
     error = problem("BACKUP_SCHEDULE", text)
     assert error is not None
     assert "write five fields" in error.fix

@@ -39,9 +39,9 @@ pytestmark = pytest.mark.xdist_group("scripted-store")
 
 MEBIBYTE = 1 << 20
 LARGE = os.urandom(9 * MEBIBYTE)
-"""Two parts."""
+"""Large enough for two parts of an upload."""
 OUTAGE = 280
-"""Seconds; the patience is 300."""
+"""Seconds. Requests are retried for 300 s."""
 PASSING = pytest.mark.parametrize(
     "fault", [SLOW_DOWN, RESET, NO_BACKEND, NO_BUCKET], ids=["throttled", "reset", "no backend", "no bucket"]
 )
@@ -113,7 +113,7 @@ def test_a_read_of_an_object_that_was_replaced_or_deleted_fails(scripted: Script
 
 
 @pytest.mark.parametrize("fault", [NO_BACKEND, NO_BUCKET, SLOW_DOWN], ids=["no backend", "no bucket", "throttled"])
-def test_a_store_that_is_unreachable_does_not_say_that_an_object_is_missing(scripted: Scripted, fault: Fault) -> None:
+def test_an_unreachable_store_does_not_report_objects_as_missing(scripted: Scripted, fault: Fault) -> None:
     proxy, variables = scripted
     store = open_store(variables, patience=0.3)
     store.write("one", [b"1"])
@@ -130,7 +130,7 @@ def test_a_store_that_is_unreachable_does_not_say_that_an_object_is_missing(scri
 
 
 @pytest.mark.parametrize("fault", [LOST_ANSWER, CONFLICT], ids=["lost answer", "conflict"])
-def test_an_object_that_was_stored_at_the_first_try_is_our_own(scripted: Scripted, fault: Fault) -> None:
+def test_a_retry_recognizes_the_object_of_its_first_attempt(scripted: Scripted, fault: Fault) -> None:
     proxy, variables = scripted
     store = open_store(variables, patience=20)
     store.create("other", [b"other"])
@@ -144,8 +144,8 @@ def test_an_object_that_was_stored_at_the_first_try_is_our_own(scripted: Scripte
     assert b"".join(store.read("other")) == b"other"
 
 
-def test_a_large_object_whose_last_answer_was_lost_is_stored(scripted: Scripted) -> None:
-    """Some stores forget an upload at once, and do not know it when its end is asked for again."""
+def test_a_large_object_is_stored_although_its_last_response_is_lost(scripted: Scripted) -> None:
+    """Some stores forget a completed upload at once, so a repeated completion fails."""
     proxy, variables = scripted
     store = open_store(variables, patience=20)
 
@@ -197,7 +197,7 @@ def test_a_throttled_store_still_keeps_existing_objects(scripted: Scripted) -> N
     assert [call.method for call in proxy.calls] == ["PUT"]
 
 
-def test_a_silent_store_is_given_up_and_a_slow_line_gets_more_time(
+def test_a_silent_store_times_out_and_a_slow_connection_gets_more_time(
     scripted: Scripted, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     proxy, variables = scripted
@@ -232,7 +232,7 @@ def server() -> Iterator[Database]:
 
 
 def restored(archive: Archive, backup: Backup) -> None:
-    """PostgreSQL's own program compares each file with the server's checksums."""
+    """Compare each file with the server's checksums, using ``pg_verifybackup``."""
     with place(17) as copy:
         restore.restore(archive, [backup], copy.data, restore.Options(threads=2, sync=False))
         proof = copy.program("pg_verifybackup", "--no-parse-wal", copy.data)

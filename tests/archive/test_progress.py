@@ -26,7 +26,7 @@ def test_a_line_has_bytes_share_and_remaining_time() -> None:
     assert said[1:] == ["restoring base_1: 4.0 GiB of 4.0 GiB (100 %)"]
 
 
-def test_a_total_that_was_unknown_or_too_low_claims_no_end() -> None:
+def test_an_unknown_or_exceeded_total_gives_no_remaining_time() -> None:
     progress = Progress("copying", 0)
     progress.done = 5 << 20
     assert progress.describe(10) == "copying: 5.0 MiB"

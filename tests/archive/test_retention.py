@@ -1,4 +1,4 @@
-"""Retention: whatever the chains and the policy, all that stays can be restored, and the window is kept."""
+"""For any chains and any policy, the retained backups can be restored and cover the retention window."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SPACING = 4
 
 @st.composite
 def archives(draw: st.DrawFn) -> Contents:
-    """Chains of any length, permanent backups anywhere, a WAL file or a backup lost here and there."""
+    """Generate chains of any length, with permanent backups and with some WAL files or backups missing."""
     backups: list[Backup] = []
     for number in range(draw(st.integers(1, 12))):
         position, permanent = (number + 1) * SPACING, draw(st.integers(0, 5)) == 0
@@ -73,7 +73,7 @@ def test_retained_backups_can_be_restored_as_before(archive: Contents, data: st.
 
 @settings(deadline=None)
 @given(archives())
-def test_an_interrupted_deletion_leaves_whole_chains(archive: Contents) -> None:
+def test_an_interrupted_deletion_leaves_complete_chains(archive: Contents) -> None:
     deletion = keep(archive, archive.backups[-1:])
     for done in range(len(deletion.backups)):
         left = after(archive, Deletion(deletion.backups[:done]))
@@ -98,7 +98,7 @@ def test_a_clock_that_is_ahead_makes_no_backup_older() -> None:
     assert expire(DAILY, policy, NOW + timedelta(days=365)) == expire(DAILY, policy, NOW)
 
 
-def test_backups_that_cannot_be_restored_push_no_good_one_out() -> None:
+def test_unrestorable_backups_do_not_displace_restorable_ones() -> None:
     """A disk went bad on the fifth day, and the alerts were ignored."""
     unsound = [backup.name for backup in FULL[5:]]
     assert expire(DAILY, Policy(2, timedelta(days=2)), NOW, unsound).backups == tuple(
@@ -129,7 +129,7 @@ def test_wal_of_an_older_timeline_is_deleted_when_no_backup_needs_it() -> None:
     assert Segment(2, 24 * 6) not in deletion.segments
 
 
-def test_an_unfinished_backup_is_rubbish_after_a_day() -> None:
+def test_an_unfinished_backup_is_deleted_after_a_day() -> None:
     directories = {"old": time_of(0), "young": time_of(20), "complete": time_of(0), "just made": time_of(30)}
     assert garbage(directories, {"complete", "just made"}) == ["old"]
     assert garbage({}, ()) == []

@@ -16,7 +16,7 @@ CONTENT = bytes(range(256)) * (9 << 12)
 Scripted = tuple[ScriptedStore, dict[str, str]]
 
 
-def test_the_proxy_passes_on_what_no_rule_names(scripted: Scripted) -> None:
+def test_the_proxy_forwards_requests_that_match_no_rule(scripted: Scripted) -> None:
     proxy, variables = scripted
     store = open_store(variables)
     with proxy.meeting(Fault(403, "AccessDenied"), when=method("DELETE", "POST")) as rule:

@@ -68,7 +68,7 @@ def clone(source: Database, target: Database, *options: str) -> None:
 
 
 def write(database: Database, first: int, count: int) -> None:
-    """Rows from ``first`` on, each in a segment of its own."""
+    """Insert rows starting at ``first``, each in a separate segment."""
     with database.connect() as connection:
         for number in range(first, first + count):
             connection.execute("INSERT INTO event VALUES (%s)", (number,))

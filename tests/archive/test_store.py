@@ -21,7 +21,7 @@ def content(store: Store, name: str) -> bytes:
     return b"".join(store.read(name))
 
 
-def test_an_object_is_read_as_a_whole_and_in_part(store: Store) -> None:
+def test_an_object_is_read_completely_or_by_range(store: Store) -> None:
     store.write("a/b", [b"0123", b"456789"])
     assert content(store, "a/b") == b"0123456789"
     assert b"".join(store.read("a/b", 3)) == b"3456789"
@@ -30,7 +30,7 @@ def test_an_object_is_read_as_a_whole_and_in_part(store: Store) -> None:
     assert content(store, "a/b") == b"new"
 
 
-def test_a_large_object_arrives_whole(store: Store) -> None:
+def test_a_large_object_arrives_complete(store: Store) -> None:
     block = os.urandom(1 << 20)
     store.write("large", (block for _ in range(LARGE >> 20)))
     assert content(store, "large") == block * (LARGE >> 20)
@@ -46,7 +46,7 @@ def test_create_replaces_nothing(store: Store) -> None:
     assert content(store, "wal/one") == b"first"
 
 
-def test_of_many_creators_one_wins(store: Store) -> None:
+def test_only_one_of_many_concurrent_creates_succeeds(store: Store) -> None:
     def create(number: int) -> int | None:
         try:
             store.create("contested", [str(number).encode()])
@@ -68,7 +68,7 @@ def test_a_missing_object(store: Store) -> None:
     store.delete(["nothing"])
 
 
-def test_listings_keep_to_their_folder(store: Store) -> None:
+def test_a_listing_contains_only_its_folder(store: Store) -> None:
     for name in ("base/b/part", "base/b.json", "base/a/x/part", "base/c", "base2/d"):
         store.write(name, [b"."])
     listing = store.listing("base")
@@ -80,14 +80,14 @@ def test_listings_keep_to_their_folder(store: Store) -> None:
     assert [stored.name for stored in store.tree("base")] == names[3:]
 
 
-def test_a_long_folder_can_be_read_from_a_name_on(store: Store) -> None:
+def test_a_listing_can_start_after_a_name(store: Store) -> None:
     for name in ("1", "1.lz4", "2.lz4", "3"):
         store.write(f"wal/{name}", [b"."])
     assert [stored.name for stored in store.tree("wal", after="wal/1")] == ["wal/1.lz4", "wal/2.lz4", "wal/3"]
 
 
 @pytest.mark.parametrize("size", [10, LARGE])
-def test_content_that_fails_leaves_nothing(store: Store, size: int) -> None:
+def test_a_failed_upload_leaves_nothing(store: Store, size: int) -> None:
     def breaking() -> Iterator[bytes]:
         for _ in range(0, size, 1 << 20):
             yield bytes(min(size, 1 << 20))
@@ -98,7 +98,7 @@ def test_content_that_fails_leaves_nothing(store: Store, size: int) -> None:
     assert list(store.tree("")) == []
 
 
-def test_a_folder_that_is_not_mounted_is_no_empty_archive(tmp_path: Path) -> None:
+def test_an_unmounted_folder_is_not_an_empty_archive(tmp_path: Path) -> None:
     store = DirectoryStore(tmp_path / "not-mounted")
     with pytest.raises(Unavailable, match="mount"):
         store.write("one", [b""])
@@ -146,13 +146,13 @@ def test_variables_of_s3() -> None:
     assert hosted.options["endpoint"] == "https://b.minio"
 
 
-def test_a_google_storage_without_tls_gets_no_token_of_this_machine() -> None:
+def test_google_storage_without_tls_gets_no_machine_token() -> None:
     variables = {"WALG_GS_PREFIX": "gs://bucket/path", "GCS_ENDPOINT": "http://127.0.0.1:1"}
     assert locate(variables).options["bearer_token"] == "anonymous"
     assert "bearer_token" not in locate({"WALG_GS_PREFIX": "gs://bucket/path"}).options
 
 
-def test_variables_that_name_no_store_say_what_to_do() -> None:
+def test_variables_without_a_store_are_refused_with_a_fix() -> None:
     with pytest.raises(ConfigurationError, match="WALG_S3_PREFIX is not set; set it"):
         locate({})
     with pytest.raises(ConfigurationError, match="WALG_SSH_PREFIX names a kind of store that is not supported"):

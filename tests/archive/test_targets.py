@@ -1,7 +1,7 @@
-"""Random moments of a server under load, restored exactly: the rows committed before, and no other.
+"""A restore to a random point in time under load has exactly the rows that were committed before it.
 
-A session reads the table while writes are blocked, and notes what is there with the time, the position, a
-restore point, or the transaction that it writes itself. Fifty moments in all (``archive.extent``), else four.
+A session reads the table while writes are blocked. It records the content together with a time, a position, a restore
+point or its own transaction. ``make test`` tries four points, and ``make test-archive`` fifty.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ POLICY = backup.Policy(copy=Options(threads=2))
 class Noted:
     target: Target
     rows: tuple[int, int]
-    """Number and sum."""
+    """The number of rows and their sum."""
 
 
 def rows(connection: psycopg.Connection[Any]) -> tuple[int, int]:
@@ -48,7 +48,7 @@ def rows(connection: psycopg.Connection[Any]) -> tuple[int, int]:
 
 @contextmanager
 def load(database: Database) -> Iterator[None]:
-    """Sessions that write short transactions, some of which are given up."""
+    """Sessions that write short transactions and roll some of them back."""
     ended = threading.Event()
 
     def write(seed: int) -> None:
@@ -141,7 +141,7 @@ def archived(original: Source, name: str) -> Contents:
 
 
 def test_a_prepared_transaction_after_the_target_is_left_out(original: Source) -> None:
-    """No other one follows; without a target the server would replay it, too."""
+    """No transaction follows it. Without a target, the server would replay it too."""
     with original.database.connect() as connection:
         connection.execute("INSERT INTO event VALUES (1)")
         (timestamp,) = connection.execute("SELECT clock_timestamp()").fetchone() or (None,)
@@ -173,7 +173,7 @@ def test_a_target_is_refused_while_its_wal_is_not_archived(original: Source) -> 
 
 
 def test_wal_archived_during_the_restore_is_ignored(original: Source) -> None:
-    """The server was idle at the moment, no transaction marks it. The mistake follows during the restore."""
+    """The server was idle at the target, so no transaction marks it. The unwanted change follows during the restore."""
     with original.database.connect() as connection:
         connection.execute("CREATE TABLE precious AS SELECT 1 AS n")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)

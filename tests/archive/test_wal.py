@@ -1,4 +1,4 @@
-"""WAL into the archive and back, judged by ``pg_waldump``; and archives that the real WAL-G wrote."""
+"""Archiving and fetching WAL, checked with ``pg_waldump`` and against archives that the real WAL-G wrote."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_each_file_that_walg_archived_can_be_fetched(name: str, major: int, tmp_
         content = (tmp_path / str(number)).read_bytes()
         assert len(content) == SEGMENT_SIZE
         assert system_identifier(content) == identifier
-    # Reads each record and checks its sum.
+    # pg_waldump verifies the checksum of each record.
     waldump = [binaries(major) / "bin" / "pg_waldump", "--quiet", "-p", tmp_path]
     of_first_timeline = [str(number) for number in segments if number.timeline == 1]
     judged = subprocess.run([*waldump, of_first_timeline[0], of_first_timeline[-1]], capture_output=True, check=False)
@@ -83,7 +83,9 @@ def test_two_clusters_in_one_place_overwrite_nothing(variables: dict[str, str], 
     assert (tmp_path / "back").read_bytes() == segment.read_bytes()
 
 
-def test_a_shorter_or_longer_file_is_other_content(variables: dict[str, str], segment: Path, tmp_path: Path) -> None:
+def test_a_shorter_or_longer_file_counts_as_different_content(
+    variables: dict[str, str], segment: Path, tmp_path: Path
+) -> None:
     archive = open_archive(variables)
     archive.push(segment)
     for content in (segment.read_bytes()[:-8192], segment.read_bytes() + b"\0"):
@@ -93,7 +95,7 @@ def test_a_shorter_or_longer_file_is_other_content(variables: dict[str, str], se
 
 
 def test_of_two_partial_segments_the_first_one_stays(variables: dict[str, str], segment: Path, tmp_path: Path) -> None:
-    """Two members were promoted one after the other; the second had never heard of the first."""
+    """Two members were promoted in sequence, and the second did not know of the first."""
     archive, partial = open_archive(variables), tmp_path / f"{FIRST}.partial"
     for content in (segment.read_bytes(), bytes(SEGMENT_SIZE)):
         partial.write_bytes(content)

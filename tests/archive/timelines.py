@@ -14,7 +14,7 @@ HOURS = 24
 
 
 def time_of(number: int) -> datetime:
-    """When the segment of this number was archived."""
+    """Return the time at which this segment was archived."""
     return BEGIN + timedelta(hours=number)
 
 

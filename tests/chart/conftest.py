@@ -1,4 +1,4 @@
-"""Helm, found as kubectl is: the pinned one, else the one on the path."""
+"""Fixtures that run Helm: the pinned version, else the one on the PATH."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ CHART = ROOT / "charts/pgherd"
 
 @dataclass(frozen=True)
 class Helm:
-    """``helm("lint", chart)``; ``fails=True`` wants a failure. Returns all that it says."""
+    """Run ``helm("lint", chart)`` and return all output. ``fails=True`` expects a failure."""
 
     binary: Path
     home: Path

@@ -44,7 +44,7 @@ class Audited:
         return used([self.log], f"system:serviceaccount:{account}", "postgres-pod", since)
 
     def account_kubeconfig(self, folder: Path, namespace: str, name: str) -> Path:
-        """A kubeconfig with the rights of a service account and no others."""
+        """Write a kubeconfig with only the permissions of a service account."""
         body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}}
         answer = self.server.call("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token", body)
         assert answer.code == 201, answer
@@ -63,7 +63,7 @@ def audited(folder: Path, *flags: str) -> Iterator[Audited]:
 
 @contextlib.contextmanager
 def operator(container: dict[str, Any], namespace: str, kubeconfig: Path, log: Path) -> Iterator[None]:
-    """``pgherd`` as the Deployment's container starts it, but here."""
+    """Run ``pgherd`` locally with the arguments of the Deployment's container."""
     given = {one["name"]: one.get("value", namespace) for one in container["env"]}
     environment = {key: os.environ[key] for key in ("PATH", "HOME")} | given | {"KUBECONFIG": str(kubeconfig)}
     with log.open("w") as output:

@@ -1,4 +1,4 @@
-"""The console as the chart starts it and with the chart's rights, before a real API server and a real issuer."""
+"""The console with the chart's arguments and permissions, connected to a real API server and a real issuer."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def tls_before(place: Place, issuer: IssuerServer) -> Iterator[None]:
 
 @dataclass(frozen=True)
 class SharedConsole:
-    """``log`` is all that it wrote."""
+    """A running console. ``log`` is its output."""
 
     address: str
     log: Path
@@ -107,7 +107,7 @@ class SharedConsole:
         return httpx2.Client(base_url=self.address, verify=False, headers={"accept": "text/html"}, timeout=120)
 
     def signed_in(self, name: str) -> httpx2.Client:
-        """After the pages of the issuer."""
+        """Return a browser that has signed in at the issuer."""
         browser = self.visitor()
         page = browser.get("/", follow_redirects=True)
         form = re.search(r'action="([^"]+)"', page.text)
@@ -118,7 +118,7 @@ class SharedConsole:
 
 
 def make_teams(at: Audited, *teams: str) -> None:
-    """Each with a namespace, a cluster, and all rights there for the group of its name."""
+    """Create teams. Each has a namespace, a cluster, and a group with all permissions there."""
     role = {"metadata": {"name": "team"}, "rules": [TEAM]}
     assert at.server.call("POST", f"{RBAC}/clusterroles", role).code == 201
     for team in teams:

@@ -89,7 +89,7 @@ def at(trusts: bool, people: IssuerServer, tmp_path_factory: pytest.TempPathFact
 
 
 def trust(folder: Path, people: IssuerServer) -> Path:
-    """Groups of Kubernetes itself are no issuer's to give."""
+    """The issuer must not be able to assign Kubernetes' own groups."""
     about = {
         "url": people.url,
         "audiences": ["console", "hasty"],
@@ -108,7 +108,7 @@ def trust(folder: Path, people: IssuerServer) -> Path:
 def container(
     trusts: bool, at: Audited, place: Place, people: IssuerServer, helm_path: Path, tmp_path_factory: Any
 ) -> dict[str, Any]:
-    """The ignorant server's console has rights in the two namespaces only."""
+    """The console of the server that does not know the issuer has permissions in only two namespaces."""
     helm = Helm(helm_path, tmp_path_factory.mktemp("helm"), at.server.kubeconfig)
     values: dict[str, Any] = {"console.impersonate.groups": ["payments", "shop"]}
     if not trusts:
@@ -144,7 +144,7 @@ def resource_versions(at: Audited) -> dict[str, str]:
     return {one["metadata"]["name"]: one["metadata"]["resourceVersion"] for items in found for one in items}
 
 
-def test_people_see_and_count_what_is_theirs(ann: httpx2.Client, eve: httpx2.Client) -> None:
+def test_users_see_and_count_only_their_own_clusters(ann: httpx2.Client, eve: httpx2.Client) -> None:
     for browser, mine, other in ((ann, "payments-db", "shop-db"), (eve, "shop-db", "payments-db")):
         for path in ("/", "/recovery", "/operator", f"/?q={other[:4]}"):
             page = browser.get(path)
@@ -200,7 +200,7 @@ def test_another_site_can_do_nothing(at: Audited, console: SharedConsole, ann: h
     assert resource_versions(at) == before
 
 
-def test_a_session_cannot_be_made_up_nor_outlive_its_end(console: SharedConsole) -> None:
+def test_a_session_cannot_be_forged_or_used_after_it_ends(console: SharedConsole) -> None:
     browser = console.signed_in("ann")
     (name,) = (name for name in browser.cookies if name == "pgherd-session")
     stolen = console.visitor()
@@ -214,7 +214,7 @@ def test_a_session_cannot_be_made_up_nor_outlive_its_end(console: SharedConsole)
         assert stolen.post("/new", headers={**cookie, b"origin": console.address.encode()}).status_code == 401
 
 
-def test_an_arrival_that_this_browser_did_not_begin(console: SharedConsole) -> None:
+def test_a_sign_in_that_this_browser_did_not_start_is_refused(console: SharedConsole) -> None:
     """Another user's code must not silently sign the browser in as that user."""
     attacker = console.visitor()
     begun = attacker.get("/").headers["location"]
@@ -285,7 +285,7 @@ def test_permitted_actions_succeed(at: Audited, console: SharedConsole, ann: htt
 
 @contextlib.contextmanager
 def changing(at: Audited) -> Iterator[None]:
-    """Something happens to a cluster all the time, so that open pages are rendered again."""
+    """Change a cluster continuously, so that open pages are rendered again."""
     done = threading.Event()
 
     def change() -> None:
@@ -304,7 +304,7 @@ def changing(at: Audited) -> Iterator[None]:
         thread.join()
 
 
-def test_open_pages_tell_only_what_one_may_see_and_until_one_leaves(
+def test_open_pages_receive_only_permitted_updates_until_sign_out(
     at: Audited, console: SharedConsole, eve: httpx2.Client
 ) -> None:
     stream = {"accept": "text/event-stream"}
@@ -338,7 +338,7 @@ def program(at: Audited, team: str) -> str:
     return str(answer.body["status"]["token"])
 
 
-def test_programs_of_the_references_ui_work_with_a_token(at: Audited, console: SharedConsole) -> None:
+def test_clients_of_the_zalando_ui_work_with_a_token(at: Audited, console: SharedConsole) -> None:
     client = console.visitor()
     assert client.get("/postgresqls", headers={"accept": "*/*"}).status_code == 401
     assert client.get("/postgresqls", headers={"authorization": "Bearer made-up"}).status_code in (401, 403)

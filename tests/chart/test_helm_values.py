@@ -80,7 +80,7 @@ COMMENTED = {
     ],
     "configTeamsApi": ["pam_configuration", "teams_api_url"],
 }
-"""Values that its values.yaml has as comments only."""
+"""Values that the Zalando chart's values.yaml only mentions in comments."""
 DOCUMENTED = [(group, key) for group in DEFAULTS for key in (*DEFAULTS[group], *COMMENTED.get(group, ()))]
 OWN_TOP_LEVEL: dict[str, tuple[Any, dict[str, Any]]] = {
     "imagePullSecrets": ([{"name": "a"}], {"imagePullSecrets": [{"name": "a"}]}),
@@ -110,7 +110,7 @@ OWN_TOP_LEVEL: dict[str, tuple[Any, dict[str, Any]]] = {
 
 
 def sample(path: str) -> Any:
-    """A value that no default has."""
+    """Return a value that differs from every default."""
     option = all_options()[path]
     words: dict[str, Any] = {
         "kubernetes.liveness_probe": {"periodSeconds": 3},
@@ -276,7 +276,7 @@ def test_the_operator_is_configured_as_before(helm: Helm, tmp_path: Path, name: 
 
 
 def test_names_that_the_zalando_chart_built_from_templates(helm: Helm, tmp_path: Path) -> None:
-    """The account of running pods was called RELEASE-pod where its name was empty. Their rights stay a ClusterRole."""
+    """An empty name gave the pods the account RELEASE-pod. Their permissions stay in a ClusterRole."""
     old = {"podServiceAccount": {"name": ""}, "configKubernetes": {"watched_namespace": "{{ .Release.Namespace }}"}}
     new = tmp_path / "new.yaml"
     new.write_text(yaml.safe_dump(convert(old)[0]))

@@ -152,7 +152,7 @@ def test_with_helm(script: Script, helm_path: Path, others: None) -> None:
     a_cluster(script)
     code, said = script("install", "--wait=false")
     assert code == 0, said
-    assert script.get(DEPLOYMENT)["spec"]["replicas"] == 3  # values are kept, as Helm does it
+    assert script.get(DEPLOYMENT)["spec"]["replicas"] == 3  # Helm keeps the values
     code, said = script("uninstall")
     assert code == 0, said
     remains(script)

@@ -1,6 +1,6 @@
-"""Install, upgrade, roll back and uninstall on a real API server; and the operator with the rights of the chart only.
+"""Install, upgrade, rollback and uninstall on a real API server, with an operator that has only the chart's rights.
 
-There are no controllers and no nodes: pods are made here, where a step of the operator needs one.
+There are no controllers or nodes, so the tests create the pods that the operator needs.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ def status(at: Audited, namespace: str) -> Any:
 
 
 def rights(helm: Helm, values: dict[str, Any]) -> set[Right]:
-    """The operator's, by the chart's rules."""
+    """Return the operator's permissions according to the chart's rules."""
     roles = [one for one in helm.objects(values) if one["metadata"]["name"].startswith(NAME)]
     return {right for one in roles for right in granted(one.get("rules", ()))}
 
@@ -191,7 +191,7 @@ def test_install_upgrade_roll_back_uninstall(at: Audited, helm: Helm, tmp_path: 
 
 
 @pytest.mark.long
-def test_definitions_that_another_version_wrote_are_left_on_request(at: Audited, helm: Helm) -> None:
+def test_crds_of_another_version_are_kept_on_request(at: Audited, helm: Helm) -> None:
     """Helm 4 applies them at installation even if they exist, and reports conflicts with the operator's changes."""
     install(helm, {})
     helm("uninstall", "demo", "-n", NAMESPACE)
@@ -228,8 +228,8 @@ SAME_EFFECT = {
 
 
 @pytest.mark.long
-def test_both_forms_configure_the_same(at: Audited, helm: Helm) -> None:
-    """The defaults of the schema included, which the API server fills in."""
+def test_both_forms_give_the_same_configuration(at: Audited, helm: Helm) -> None:
+    """This includes the schema defaults that the API server fills in."""
     install(helm, {"configuration.logging_rest_api.api_port": 8080})
     served = at.server.call("GET", f"/apis/acid.zalan.do/v1/namespaces/{NAMESPACE}/operatorconfigurations/{NAME}").body
     crd = parse_operator_configuration(served)
@@ -239,7 +239,7 @@ def test_both_forms_configure_the_same(at: Audited, helm: Helm) -> None:
     assert {path if not path.startswith("scalyr.") else "scalyr.*" for path in differing} <= SAME_EFFECT.keys()
 
 
-def test_no_right_is_lacking_and_none_is_idle(at: Audited, helm: Helm, tmp_path: Path) -> None:
+def test_no_permission_is_missing_or_unused(at: Audited, helm: Helm, tmp_path: Path) -> None:
     environment = f"{NAMESPACE}/environment"
     values = {
         "configuration.kubernetes.enable_finalizers": True,
@@ -306,7 +306,7 @@ def uids(at: Audited, path: str) -> set[str]:
 
 
 def live_and_die(at: Audited, namespace: str, more: dict[str, Any]) -> None:
-    """A cluster with all its children, and a change, and its end."""
+    """Create, change and delete a cluster with all its children."""
     create_cluster(at, namespace)
     eventually(lambda: has_children(at, namespace), "the children of the cluster")
     eventually(lambda: status(at, namespace) == "Creating", "the status of the cluster")
@@ -329,7 +329,7 @@ def live_and_die(at: Audited, namespace: str, more: dict[str, Any]) -> None:
 
 
 def collect_garbage(at: Audited, namespace: str) -> None:
-    """The part of Kubernetes' garbage collector: the StatefulSet was deleted so that its pods may stay behind."""
+    """Act as the garbage collector for a StatefulSet that was deleted with its pods orphaned."""
     path = f"/apis/apps/v1/namespaces/{namespace}/statefulsets"
     for one in at.server.call("GET", path).body["items"]:
         if one["metadata"].get("deletionTimestamp"):
@@ -340,7 +340,7 @@ def collect_garbage(at: Audited, namespace: str) -> None:
 
 
 def test_roles_alone_are_enough(at: Audited, helm: Helm, tmp_path: Path) -> None:
-    """Watching two namespaces needs no right outside of them; a third one is left alone."""
+    """Watching two namespaces needs no permission outside them. A third namespace is left alone."""
     for namespace in ("one", "two", "three"):
         at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     values = {"configuration.kubernetes.watched_namespace": "one,two"}
@@ -362,7 +362,7 @@ def test_roles_alone_are_enough(at: Audited, helm: Helm, tmp_path: Path) -> None
 
 @pytest.mark.long
 def test_registration_without_permission_is_logged_and_not_fatal(at: Audited, helm: Helm, tmp_path: Path) -> None:
-    """A configuration that was taken over asks for it, and the operator has Roles only."""
+    """A migrated configuration enables registration, and the operator has only Roles."""
     for namespace in ("four",):
         at.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     data = {"watched_namespace": "four", "enable_crd_registration": "true", "api_port": str(free_port())}
@@ -384,12 +384,12 @@ def test_registration_without_permission_is_logged_and_not_fatal(at: Audited, he
     assert "pgherd crd | kubectl apply --server-side -f -" in log.read_text()
 
 
-def test_two_releases_in_one_namespace_have_each_its_own_clusters(at: Audited, helm: Helm, tmp_path: Path) -> None:
-    """The controller's id tells whose a cluster is, and each id has a Lease of its own: both lead at once."""
+def test_two_releases_in_one_namespace_manage_separate_clusters(at: Audited, helm: Helm, tmp_path: Path) -> None:
+    """The controller ID assigns each cluster. Each ID has its own Lease, so both operators lead."""
     values = {"controllerID.create": True}
     install(helm, values)
     taken = helm("install", "other", str(CHART), "-n", NAMESPACE, *helm.given(values), fails=True)
-    assert "postgres-pod" in taken  # the role of the database pods is the first one's
+    assert "postgres-pod" in taken  # the first release owns the role of the database pods
     others = {"configuration.kubernetes.pod_service_account_name": "other-pod", "controllerID.name": "The other_one"}
     install(helm, values | others, release="other")
     before = at.now

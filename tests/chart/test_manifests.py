@@ -1,4 +1,4 @@
-"""The plain manifests are the chart, and kustomize reads them."""
+"""The plain manifests match the chart, and kustomize accepts them."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_kustomize_gives_every_object_once(kubectl_path: Path) -> None:
 
 
 def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) -> None:
-    """docs/install.md, as it is written there."""
+    """Uses the overlay in docs/install.md verbatim."""
     text = (ROOT / "docs/install.md").read_text()
     (overlay,) = re.findall(r"```yaml\n(# kustomization.yaml\n.*?)```", text, re.DOTALL)
     (tmp_path / "mine").mkdir()
@@ -59,7 +59,7 @@ def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("page", ["install.md", "zalando/migrate.md"])
-def test_values_in_the_documentation_are_values(helm: Helm, page: str) -> None:
+def test_documented_values_exist(helm: Helm, page: str) -> None:
     text = (ROOT / "docs" / page).read_text()
     given = re.findall(r"--set ([\w.]+=[^\s`]+)", text)
     assert given

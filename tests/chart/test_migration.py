@@ -1,7 +1,7 @@
-"""docs/zalando/migrate.md on a real API server: there, and back.
+"""The migration in docs/zalando/migrate.md and its rollback, on a real API server.
 
-The former release is a chart made here, of the objects that the reference's chart has (spec deployment 2.1,
-2.4); the cluster is a worked example of the specification, written as the reference writes it.
+The previous release is a test chart with the objects of the Zalando chart (spec deployment 2.1, 2.4). The cluster is a
+worked example of the specification, written as the Zalando operator writes it.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ def at(tmp_path_factory: pytest.TempPathFactory, helm_path: Path) -> Iterator[Au
         yield server
 
 
-def test_there_and_back(at: Audited, helm_path: Path, kubectl_path: Path, tmp_path: Path) -> None:
+def test_migration_and_rollback(at: Audited, helm_path: Path, kubectl_path: Path, tmp_path: Path) -> None:
     helm = Helm(helm_path, tmp_path, at.server.kubeconfig)
     kubectl = Kubectl(kubectl_path, at.server.kubeconfig, tmp_path, OPERATORS)
 
@@ -159,7 +159,7 @@ def test_there_and_back(at: Audited, helm_path: Path, kubectl_path: Path, tmp_pa
     before = pods(at)
     previous = at.server.call("GET", CONFIGURATION).body["configuration"]
 
-    # There.
+    # Migrate to pgherd.
     values = tmp_path / "new-values.yaml"
     values.write_text(pgherd("helm-values", "-f", str(old)))
     kubectl("scale", "deployment", RELEASE, "--replicas=0")

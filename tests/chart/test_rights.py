@@ -89,7 +89,7 @@ def test_additional_permissions_that_one_request_needs(tmp_path: Path) -> None:
     }
 
 
-def test_refusals_of_rbac_only(tmp_path: Path) -> None:
+def test_only_rbac_refusals_count(tmp_path: Path) -> None:
     lacking = f'nodes is forbidden: User "{USER}" cannot list resource "nodes" in API group "" at the cluster scope'
     held = f'rolebindings "x" is forbidden: user "{USER}" is attempting to grant RBAC permissions not currently held'
     ends = 'services "x" is forbidden: unable to create new content in namespace a because it is being terminated'

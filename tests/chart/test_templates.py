@@ -176,7 +176,7 @@ def test_every_option_is_a_value(helm: Helm) -> None:
         helm("template", "demo", str(CHART), *words)
 
 
-def test_the_configuration_is_what_the_values_say(helm: Helm) -> None:
+def test_the_configuration_follows_the_values(helm: Helm) -> None:
     shipped = yaml.safe_load((CHART / "values.yaml").read_text())["configuration"]
     config = configuration(helm.objects({}))
     for section, content in shipped.items():
@@ -206,7 +206,7 @@ MANY: dict[str, Any] = {
 }
 
 
-def test_both_forms_say_the_same(helm: Helm) -> None:
+def test_both_forms_are_equivalent(helm: Helm) -> None:
     values = {f"configuration.{path}": value for path, value in MANY.items()}
     crd = configuration(helm.objects(values))
     flat = configuration(helm.objects(values | {"configTarget": "ConfigMap"}))
@@ -233,7 +233,7 @@ def test_values_that_a_config_map_cannot_express_are_refused(helm: Helm, value: 
     helm.objects(value)
 
 
-def test_null_takes_back_a_default(helm: Helm) -> None:
+def test_null_removes_a_default(helm: Helm) -> None:
     config = one_of(helm.objects({"configuration.kubernetes.pod_security_restricted": None}), "OperatorConfiguration")
     assert "pod_security_restricted" not in config["configuration"]["kubernetes"]
 
@@ -250,7 +250,7 @@ def test_roles_only_in_the_watched_namespaces(helm: Helm) -> None:
         assert here == pods | {(kind, "demo-pgherd-clusters") for kind in ("Role", "RoleBinding")}
 
 
-def test_the_webhook_brings_its_rights_only_when_enabled(helm: Helm) -> None:
+def test_webhook_permissions_are_granted_only_if_it_is_enabled(helm: Helm) -> None:
     def about(values: dict[str, Any]) -> list[str]:
         objects = helm.objects({WATCHED: "one", **values})
         return [one["kind"] for one in objects if "validatingwebhookconfigurations" in str(one.get("rules"))]
@@ -359,7 +359,7 @@ def test_the_documented_values_are_enough_for_a_console(helm: Helm, tmp_path: Pa
     ],
     ids=str,
 )
-def test_a_console_that_cannot_work_or_gives_too_much_is_refused(helm: Helm, value: dict[str, Any], told: str) -> None:
+def test_a_broken_or_overprivileged_console_is_refused(helm: Helm, value: dict[str, Any], told: str) -> None:
     said = helm("template", "demo", str(CHART), *helm.given(CONSOLE | value), fails=True)
     assert told in said
 
@@ -421,7 +421,7 @@ def test_one_version() -> None:
 
 
 @pytest.mark.parametrize("name", ["", "second", "Ours_2", "-a.b-", "???"])
-def test_the_operator_has_rights_on_the_lease_that_it_will_hold(helm: Helm, name: str) -> None:
+def test_the_operator_has_permissions_for_its_lease(helm: Helm, name: str) -> None:
     objects = helm.objects({"controllerID.create": True, "controllerID.name": name})
     (deployment,) = (one for one in objects if one["kind"] == "Deployment")
     (container,) = deployment["spec"]["template"]["spec"]["containers"]

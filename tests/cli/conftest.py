@@ -35,7 +35,7 @@ async def server(cluster: Cluster, tmp_path: Path) -> AsyncIterator[Server]:
 
 @pytest.fixture(autouse=True)
 def _fresh_consoles() -> Iterator[None]:
-    """A console remembers the stream that it was made for; each test captures another."""
+    """A console caches its stream, and each test captures a different one."""
     console.cache_clear()
     errors.cache_clear()
     yield

@@ -27,7 +27,7 @@ def faults(text: str) -> list[tuple[int, Fault]]:
     return [(document.line(fault.path), fault) for fault in check(document).faults]
 
 
-def test_the_example_is_right() -> None:
+def test_the_example_is_valid() -> None:
     (document,) = documents(EXAMPLE, "file")
     assert check(document).faults == ()
 
@@ -54,14 +54,14 @@ def test_a_missing_field_is_reported_at_its_parent() -> None:
     assert (line, fault.path, fault.problem) == (6, "spec.volume", "is required")
 
 
-def test_a_key_that_does_not_exist_is_a_warning_with_the_nearest_one() -> None:
+def test_an_unknown_key_is_a_warning_with_a_suggestion() -> None:
     (document,) = documents(EXAMPLE.replace("numberOfInstances", "numberOfInstance"), "file")
     (fault,) = check(document).remarks
     assert (fault.path, fault.fix) == ("spec.numberOfInstance", "did you mean numberOfInstances?")
 
 
 def test_a_section_that_is_emptied_is_left_out() -> None:
-    """An API server would make null of it, and refuse that. One that was empty before has a meaning: ``emptyDir``."""
+    """An API server would store null and refuse it. A section that was already empty, like ``emptyDir``, stays."""
     previous = {"spec": {"parameters": {"work_mem": "7MB"}, "volume": {"emptyDir": {}}, "env": [{"a": {"b": 1}}]}}
     requested = {"spec": {"parameters": {}, "volume": {"emptyDir": {}}, "env": [{"a": {}}], "new": {}}}
     assert without_emptied(requested, previous) == {
@@ -112,7 +112,7 @@ async def test_an_object_without_a_name_cannot_be_sent_anyway(server: Server, tm
         await apply(server.invocation, [str(file)], ApplyOptions(anyway=True))
 
 
-async def test_a_file_for_another_namespace_than_the_command_changes_neither(server: Server, tmp_path: Path) -> None:
+async def test_a_namespace_mismatch_between_file_and_command_changes_nothing(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     elsewhere = EXAMPLE.replace("name: acid-minimal-cluster", "name: acid-b\n  namespace: production")
     assert elsewhere != EXAMPLE
@@ -125,7 +125,7 @@ async def test_a_file_for_another_namespace_than_the_command_changes_neither(ser
     assert await server.kube.list(POSTGRESQLS) == []
 
 
-async def test_nothing_is_sent_of_a_file_with_a_fault(
+async def test_nothing_is_sent_from_a_file_with_a_fault(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "a.yaml"
@@ -201,7 +201,9 @@ async def test_a_change_without_a_preview_needs_confirmation_on_a_terminal(serve
     assert live["spec"]["numberOfInstances"] == 2
 
 
-async def test_a_cluster_that_exists_keeps_what_no_new_one_could_have(server: Server, tmp_path: Path) -> None:
+async def test_an_existing_cluster_keeps_settings_that_are_invalid_for_a_new_one(
+    server: Server, tmp_path: Path
+) -> None:
     """Otherwise a manifest that was valid at creation could no longer update its running cluster."""
     file, name = tmp_path / "a.yaml", "ferry-" + "x" * 48
     text = EXAMPLE.replace("acid-minimal-cluster", name).replace(

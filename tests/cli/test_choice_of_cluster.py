@@ -42,7 +42,7 @@ def test_the_home_follows_the_xdg_rules(monkeypatch: pytest.MonkeyPatch) -> None
     assert default_home() == Path.home() / ".local/share/pgherd"
 
 
-def test_roots_home_is_where_others_may_enter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_home_of_root_is_accessible_to_other_users(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exception is data that is already in its own folder."""
     for variable in ("PGHERD_HOME", "XDG_DATA_HOME"):
         monkeypatch.delenv(variable, raising=False)

@@ -1,4 +1,4 @@
-"""The tree of commands: quick to show its help, options anywhere, errors as one message."""
+"""The command tree: help is fast, options may appear anywhere, and an error is one message."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def test_an_error_is_one_message_and_a_code(
     assert "Traceback" not in told
 
 
-def test_wrong_use_is_code_2(tmp_path: Path) -> None:
+def test_a_usage_error_exits_with_code_2(tmp_path: Path) -> None:
     done = subprocess.run([sys.executable, "-m", "pgherd.cli", "gett"], capture_output=True, text=True, check=False)
     assert done.returncode == 2
     assert "gett" in done.stderr
@@ -139,7 +139,7 @@ def test_psql_gets_its_own_arguments_in_their_order(words: str, passed: str, tmp
     assert " ".join(argv[5:]) == passed
 
 
-def test_psql_refuses_what_it_does_not_know(tmp_path: Path) -> None:
+def test_psql_refuses_unknown_options(tmp_path: Path) -> None:
     with pytest.raises(PgherdError, match="option -j not recognized"):
         psql_call(["-j"])
     with pytest.raises(PgherdError, match="No such file or directory"):

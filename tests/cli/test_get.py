@@ -26,7 +26,7 @@ def test_ages_are_written_as_kubectl_writes_them(delta: timedelta, text: str) ->
     assert age((datetime.now(UTC) - delta).isoformat()) == text
 
 
-def test_paths_that_lead_nowhere_are_none() -> None:
+def test_a_missing_path_gives_none() -> None:
     assert at_path({"a": {"b": 1}}, ".a.b") == 1
     assert at_path({"a": "text"}, ".a.b.c") is None
 
@@ -80,7 +80,7 @@ async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
     assert await server.kube.list(POSTGRESQLS) == []
 
 
-async def test_no_server_is_code_3_and_names_the_fix(server: Server) -> None:
+async def test_an_unreachable_server_exits_with_code_3_and_a_fix(server: Server) -> None:
     server.home.mkdir()
     config = yaml.safe_load(server.kubeconfig.read_text())
     config["clusters"][0]["cluster"]["server"] = "http://127.0.0.1:1"

@@ -29,9 +29,9 @@ KREW = "sigs.k8s.io/krew/cmd/{}@v0.4.3"
 
 @dataclass(frozen=True)
 class Release:
-    """The output of ``hack/krew``, which a web server also offers at the addresses that the manifest names.
+    """The output of ``hack/krew``, served at the addresses in its manifest.
 
-    ``programs``: folders with ``kubectl``, ``kubectl krew`` and krew's judge of manifests.
+    ``programs`` lists the folders with ``kubectl``, ``kubectl krew`` and krew's manifest validator.
     """
 
     folder: Path
@@ -60,7 +60,7 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
         server.shutdown()
 
 
-async def test_krew_accepts_the_manifest_and_what_it_names(release: Release) -> None:
+async def test_krew_accepts_the_manifest_and_its_archive(release: Release) -> None:
     """The check of krew's index downloads the archive, installs it and requires a license."""
     environment = {**os.environ, "PATH": release.programs}
     done = await run("validate-krew-manifest", "-manifest", str(release.manifest), environment=environment)

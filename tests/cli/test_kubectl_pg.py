@@ -53,7 +53,7 @@ async def test_refused_commands(demo: Server) -> None:
             await refused
 
 
-async def test_create_and_update_are_two(server: Server) -> None:
+async def test_create_and_update_are_separate_commands(server: Server) -> None:
     await check(server.invocation)
     with pytest.raises(PgherdError, match=r"does not exist\. To fix: create it"):
         await send(server.invocation, FILE, exists=True)

@@ -51,7 +51,7 @@ def test_a_duplicate_key_is_a_fault() -> None:
     ("text", "where"),
     [("a: [1\nb: 2\n", "line 2, column"), ("a:\n\tb: 1\n", "line 2, column"), ("a: \x00", "line 1, column 4")],
 )
-def test_text_that_is_no_yaml_says_where(text: str, where: str) -> None:
+def test_invalid_yaml_is_reported_with_its_position(text: str, where: str) -> None:
     with pytest.raises(ManifestError, match=f"file: {where}"):
         documents(text, "file")
 
@@ -69,7 +69,7 @@ def test_text_that_was_copied_from_a_page_has_its_own_fix(text: str, fix: str) -
         documents(text, "file")
 
 
-def test_aliases_are_taken_but_not_when_they_multiply_each_other() -> None:
+def test_aliases_are_accepted_unless_they_expand_exponentially() -> None:
     (document,) = documents("a: &a {cpu: 1}\nb: *a\n", "file")
     assert document.content == {"a": {"cpu": 1}, "b": {"cpu": 1}}
     nine = [f"a{level}: &a{level} [{', '.join([f'*a{level - 1}'] * 9)}]\n" for level in range(1, 30)]

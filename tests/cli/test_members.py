@@ -1,4 +1,4 @@
-"""Members from the annotations that Patroni writes, where no pod can be reached."""
+"""Members are read from Patroni's annotations if no pod is reachable."""
 
 from __future__ import annotations
 
@@ -77,5 +77,5 @@ async def test_unreported_values_stay_unknown(server: Server) -> None:
 @pytest.mark.parametrize(
     ("size", "text"), [(None, "-"), (0, "0 B"), (1023, "1023 B"), (16 << 20, "16.0 MiB"), (3 << 40, "3.0 TiB")]
 )
-def test_bytes_for_a_person(size: int | None, text: str) -> None:
+def test_bytes_are_formatted_with_units(size: int | None, text: str) -> None:
     assert readable(size) == text

@@ -83,7 +83,7 @@ def test_render_gives_all_children_in_the_order_of_creation() -> None:
     ]
 
 
-def test_render_shows_no_password_and_what_it_shows_cannot_be_applied() -> None:
+def test_render_shows_no_password_and_its_secrets_cannot_be_applied() -> None:
     pooled = MINIMAL.read_text() + "  enableConnectionPooler: true\n"
     secrets = [one for one in rendered("-f", "-", stdin=pooled).values() if one["kind"] == "Secret"]
     passwords = {value for one in secrets for key, value in one["data"].items() if key != "username"}
@@ -100,13 +100,13 @@ def test_render_takes_the_configuration_in_both_forms(tmp_path: Path, text: str)
     assert label == "part"
 
 
-def test_render_says_what_only_a_cluster_knows(tmp_path: Path) -> None:
+def test_render_marks_values_that_need_a_cluster(tmp_path: Path) -> None:
     (tmp_path / "operator.yaml").write_text(CONFIGURATION)
     told = call("render", "-f", MINIMAL, "--config", tmp_path / "operator.yaml").stderr
     assert "variables of Secret variables (pod_environment_secret) cannot be read offline" in told
 
 
-def test_render_prints_nothing_of_a_manifest_with_faults(tmp_path: Path) -> None:
+def test_render_prints_nothing_for_a_manifest_with_faults(tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(MINIMAL.read_text().replace('version: "18"', 'version: "9"'))
     result = call("render", "-f", file)
@@ -167,7 +167,7 @@ def test_validate_names_file_line_and_severity_of_everything(tmp_path: Path) -> 
     assert (report["valid"], report["checked"], report["passedOver"]) == (False, 4, 1)
 
 
-def test_validate_gives_0_for_warnings_unless_it_is_strict() -> None:
+def test_validate_exits_with_0_for_warnings_unless_it_is_strict() -> None:
     old = MINIMAL.read_text().replace('version: "18"', 'version: "12"')
     assert call("validate", "-f", "-", stdin=old).exit_code == 0
     strict = call("validate", "-f", "-", "--strict", stdin=old)
@@ -175,7 +175,7 @@ def test_validate_gives_0_for_warnings_unless_it_is_strict() -> None:
     assert "standard input:21: warning: spec.postgresql.version: is past its end of life" in strict.stdout
 
 
-def test_validate_knows_the_options_that_a_manifest_meets(tmp_path: Path) -> None:
+def test_validate_uses_the_operator_configuration(tmp_path: Path) -> None:
     (tmp_path / "operator.yaml").write_text(
         CONFIGURATION.replace("configuration:\n", "configuration:\n  enable_team_id_clustername_prefix: true\n")
     )
@@ -188,7 +188,7 @@ def test_validate_knows_the_options_that_a_manifest_meets(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("name", "column"), [("{{ .Values.name }}", ", column 9"), ('"{{ .Values.name }}"', "")], ids=["bare", "quoted"]
 )
-def test_validate_knows_a_helm_template(tmp_path: Path, name: str, column: str) -> None:
+def test_validate_recognizes_a_helm_template(tmp_path: Path, name: str, column: str) -> None:
     """Unquoted it is invalid YAML, and quoted it is an invalid name. Both get the same message."""
     file = tmp_path / "cluster.yaml"
     file.write_text(f"apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata:\n  name: {name}\nspec: {{}}\n")
@@ -318,7 +318,7 @@ async def test_names_are_printed_in_any_locale(tmp_path: Path, locale: dict[str,
     assert "acid-é→" in ended.err
 
 
-def test_explain_tells_type_default_and_cost(tmp_path: Path) -> None:
+def test_explain_shows_type_default_and_cost(tmp_path: Path) -> None:
     told = done("explain", "postgresql.spec.patroni.ttl")
     for part in ("integer", "the image's default, 30 seconds", "reload: the servers read it again"):
         assert part in told
@@ -367,7 +367,7 @@ def test_config_convert_keeps_every_value(tmp_path: Path, text: str) -> None:
     }
 
 
-def test_config_convert_reports_what_is_lost(tmp_path: Path) -> None:
+def test_config_convert_reports_lost_values(tmp_path: Path) -> None:
     file = tmp_path / "operator.yaml"
     file.write_text(CONFIGURATION + "    liveness_probe:\n      periodSeconds: 7\n")
     result = call("config", "convert", "--config", file)
@@ -386,7 +386,7 @@ def test_a_configuration_with_faults_is_refused_with_all_of_them_and_their_lines
     assert f"{file}:11: configuration.workers: must be a whole number" in str(told.value)
 
 
-def test_validate_notes_options_that_are_not_acted_upon() -> None:
+def test_validate_reports_options_without_effect() -> None:
     data = CONFIG_MAP + '  log_s3_bucket: "logs"\n'
     result = call("validate", "-f", "-", "--strict", stdin=data)
     assert "note: data.log_s3_bucket: pods get the variables, but" in result.stdout

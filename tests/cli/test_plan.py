@@ -49,7 +49,7 @@ async def make_configuration(server: Server, name: str, namespace: str = "defaul
     )
 
 
-async def test_a_new_cluster_is_planned_in_order_and_nothing_is_made(
+async def test_a_new_cluster_is_planned_in_order_and_nothing_is_created(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     await make_cluster(server)
@@ -67,7 +67,7 @@ async def test_a_new_cluster_is_planned_in_order_and_nothing_is_made(
     assert await server.kube.list(SECRETS) == []
 
 
-async def test_a_change_of_what_exists_is_shown_field_by_field(
+async def test_a_change_to_an_existing_object_is_shown_field_by_field(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     await make_cluster(server)
@@ -88,7 +88,7 @@ async def test_a_change_of_what_exists_is_shown_field_by_field(
     assert live.metadata.labels["team"] == "another", "a plan changes nothing"
 
 
-async def test_now_is_written_on_the_cluster_with_its_end(server: Server) -> None:
+async def test_now_is_recorded_on_the_cluster_with_its_expiry(server: Server) -> None:
     await make_cluster(server)
     await run_pending(server.invocation, NAME, yes=True, dry_run=True)
     before = await server.kube.get(POSTGRESQLS.at("default", NAME))
@@ -153,7 +153,7 @@ async def _session(server: Server) -> Any:
     return Session(server.kube, "default")
 
 
-async def test_an_operation_is_previewed_and_not_asked_for(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_an_operation_is_previewed_and_not_requested(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     await make_cluster(server)
     await ask(server.invocation, NAME, OperationRequest("Switchover", dry_run=True))
     assert capsys.readouterr().out == (
@@ -189,7 +189,7 @@ async def test_faults_are_named_before_anything_is_previewed(server: Server, tmp
         await preview(server.invocation, NAME, [str(file)], PlanOptions())
 
 
-async def test_a_manifest_that_the_operator_would_refuse_is_not_nothing_to_do(
+async def test_a_manifest_that_the_operator_would_refuse_is_an_error(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The error depends on the cluster's configuration, and a pipeline relies on the exit code."""

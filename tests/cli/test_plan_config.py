@@ -163,9 +163,7 @@ async def test_a_version_that_is_held_back_stays_held_back(
     }
 
 
-async def test_pods_that_were_taken_over_stay_as_they_are(
-    server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+async def test_adopted_pods_stay_unchanged(server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The Service records it, even while there is no StatefulSet."""
     await server.kube.create(OPERATOR_CONFIGURATIONS.whole(), configuration())
     for name in ("acid-a", "acid-b"):

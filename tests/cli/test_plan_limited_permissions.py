@@ -47,7 +47,7 @@ async def planned(
     return json.loads(capsys.readouterr().out)
 
 
-async def test_secrets_that_may_not_be_read_are_not_known(
+async def test_unreadable_secrets_are_unknown(
     limited: tuple[Server, Faults], capsys: pytest.CaptureFixture[str]
 ) -> None:
     facts = await planned(limited, capsys, ["secrets"])
@@ -81,7 +81,7 @@ async def test_an_unreadable_object_named_in_the_configuration_is_unknown(
     assert f"create StatefulSet/{NAME}" not in steps
 
 
-async def test_an_account_that_may_not_be_read_is_not_made(
+async def test_an_unreadable_service_account_is_not_created(
     limited: tuple[Server, Faults], capsys: pytest.CaptureFixture[str]
 ) -> None:
     facts = await planned(limited, capsys, ["serviceaccounts", "rolebindings*"])

@@ -1,4 +1,4 @@
-"""The operator as process 1 of a container, to which the kernel delivers only signals that it asked for."""
+"""The operator as PID 1 of a container, which receives only the signals that it handles."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ time.sleep(600)
 """Replaces the first imported library, so that the signal always arrives during startup."""
 
 
-def test_a_stop_in_the_first_seconds_counts(tmp_path: Path) -> None:
+def test_a_stop_signal_during_startup_is_handled(tmp_path: Path) -> None:
     if subprocess.run([*CONTAINER, "true"], capture_output=True, check=False).returncode:
         pytest.skip("no process namespaces here. To fix: be root, or allow user namespaces")
     (tmp_path / "typer.py").write_text(STUCK)

@@ -1,7 +1,7 @@
 """Every documented manifest of the Zalando operator renders completely.
 
-The worked examples of the specification (spec objects 17 to 19) go through the command as files, and the manifests of
-that operator which the specification only describes are listed with all their objects (spec objects 1.1).
+The specification's worked examples (spec objects 17 to 19) are rendered from files. The manifests that it only
+describes are listed here with all their objects (spec objects 1.1).
 """
 
 from __future__ import annotations
@@ -192,5 +192,5 @@ def test_pods_get_the_variables_of_their_kind(tmp_path: Path, name: str, variabl
     assert variables <= {entry["name"] for entry in container["env"]}
 
 
-def test_examples_are_all_here() -> None:
+def test_all_examples_are_listed() -> None:
     assert {folder.name for folder in ROOT.iterdir() if (folder / "input.yaml").is_file()} == set(CONFIGURATIONS)

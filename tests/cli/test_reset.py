@@ -8,7 +8,7 @@ from pgherd.cli.local.down import reset
 from pgherd.cli.local.home import Home, LocalSettings
 
 
-def test_files_of_others_stay(tmp_path: Path) -> None:
+def test_foreign_files_stay(tmp_path: Path) -> None:
     """``PGHERD_HOME`` may be a project's directory or a user's home."""
     home = Home(tmp_path)
     home.prepare(LocalSettings("127.3.0.0/24"))

@@ -37,7 +37,7 @@ SOURCE = {
 }
 
 
-def test_the_past_is_a_small_cluster_of_its_own() -> None:
+def test_a_temporary_clone_is_a_small_separate_cluster() -> None:
     """It has none of the source's entry points, so the source's clients never reach it."""
     assert restore_manifest(SOURCE, TARGET_TIME, "acid-shop-then") == {
         "apiVersion": "acid.zalan.do/v1",
@@ -55,7 +55,7 @@ def test_the_past_is_a_small_cluster_of_its_own() -> None:
     }
 
 
-def test_data_that_are_newer_than_the_manifest_says_get_a_server_that_reads_them() -> None:
+def test_a_clone_uses_the_version_of_the_data_if_that_is_newer_than_the_manifest() -> None:
     def version(*backups: int) -> str:
         content = ArchiveContent([{"serverVersion": each} for each in backups], None)
         return str(with_archived_version(SOURCE, content)["spec"]["postgresql"]["version"])
@@ -72,7 +72,7 @@ def test_data_that_are_newer_than_the_manifest_says_get_a_server_that_reads_them
         ("", []),
     ],
 )
-def test_a_parameter_with_which_the_source_does_not_start_is_left_out(reason: str, left_out: list[str]) -> None:
+def test_a_parameter_that_stops_the_source_from_starting_is_omitted(reason: str, left_out: list[str]) -> None:
     given = {"max_wal_size": "24MB", "shared_preload_libraries": "pg_stat_statements, pg_lost", "work_mem": "5MB"}
     source = {"spec": {"postgresql": {"version": "18", "parameters": given}}}
     restored, names = without_blamed(source, reason)
@@ -110,7 +110,7 @@ def test_accepted_time_formats(text: str, timestamp: str) -> None:
     assert read_time(text, TARGET_TIME.replace(hour=23, minute=30)) == datetime.fromisoformat(timestamp)
 
 
-def test_a_summers_day_typed_in_winter_has_the_time_of_summer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_summer_date_typed_in_winter_uses_daylight_saving_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise the restore would be an hour late, and would include the change that it should undo."""
     monkeypatch.setenv("TZ", "Europe/Berlin")
     time.tzset()
@@ -128,7 +128,7 @@ def test_an_invalid_time_is_refused(text: str) -> None:
         read_time(text, TARGET_TIME)
 
 
-def test_a_clone_takes_along_what_the_data_need_and_nothing_that_writes_or_costs() -> None:
+def test_a_clone_copies_required_settings_and_none_that_write_or_cost_money() -> None:
     busy = {
         "users": {"app": []},
         "databases": {"app": "app"},
@@ -182,7 +182,7 @@ REVOKE ALL ON DATABASE "My Shop" FROM PUBLIC;\nALTER ROLE a IN DATABASE "My Shop
 
 
 @pytest.mark.parametrize("name", ["店" * 21, "ü" * 31, "a" * 63, "shop"])
-def test_a_database_that_comes_beside_another_has_a_name_of_its_own(name: str) -> None:
+def test_a_database_restored_next_to_the_original_gets_a_distinct_name(name: str) -> None:
     """PostgreSQL truncates names to 63 bytes, which could remove the only part that differs."""
     beside = longer(name, "_then_20261217_135740")
     assert len(beside.encode()) <= 63
@@ -190,11 +190,11 @@ def test_a_database_that_comes_beside_another_has_a_name_of_its_own(name: str) -
 
 
 @pytest.mark.parametrize("name", ["shop", "host=10.0.0.66 user=postgres", "postgresql://10.0.0.66/", "it's \\ odd"])
-def test_a_name_of_a_database_leads_to_no_other_server(name: str) -> None:
+def test_a_database_name_cannot_redirect_the_connection(name: str) -> None:
     assert conninfo_to_dict(conninfo(name)) == {"dbname": name}
 
 
-def test_only_the_newest_backup_says_why_it_is_no_increment() -> None:
+def test_only_the_newest_backup_explains_why_it_is_full() -> None:
     old = {"name": "base_1", "noIncrement": "summarize_wal is off"}
     assert remarks([old, {"name": "base_2", "noIncrement": ""}]) == []
     assert remarks([{"name": "base_0"}, old]) == [

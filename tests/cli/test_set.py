@@ -61,7 +61,7 @@ async def test_a_cluster_that_changed_since_the_forecast_is_left_alone(server: S
     assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 3
 
 
-async def test_a_new_status_since_the_forecast_changes_nothing(server: Server) -> None:
+async def test_a_status_change_since_the_forecast_is_ignored(server: Server) -> None:
     seen = await server.kube.get(CLUSTER)
     await server.kube.patch(CLUSTER, {"status": {"PostgresClusterStatus": "Running"}}, subresource="status")
     assert (await server.kube.get(CLUSTER))["metadata"]["resourceVersion"] != seen["metadata"]["resourceVersion"]

@@ -51,7 +51,7 @@ REFERENCE_VARIABLES = (
 )
 
 
-def test_both_tables_are_whole() -> None:
+def test_both_tables_are_complete() -> None:
     assert tuple(word.name for word in FLAGS) == REFERENCE_FLAGS
     assert tuple(word.name for word in VARIABLES) == REFERENCE_VARIABLES
     assert {word.name for word in FLAGS if word.takes_value} == go_flags.VALUED
@@ -60,7 +60,7 @@ def test_both_tables_are_whole() -> None:
 
 
 async def test_run_takes_every_flag_in_every_notation() -> None:
-    """A kubeconfig that does not exist ends it after the command line was understood; an unknown flag does before."""
+    """A missing kubeconfig fails only after the arguments are parsed. An unknown flag would fail earlier."""
     words = ["-kubeconfig", "/does/not/exist", "-outofcluster", "-nodatabaseaccess=true", "--noteamsapi"]
     ended = await pgherd("run", *words, "-kubeqps=7", "-kubeburst", "9", environment=dict(os.environ))
     assert (ended.code, "/does/not/exist: no such file" in ended.err) == (1, True), ended.err
@@ -81,7 +81,7 @@ async def test_run_takes_every_flag_in_every_notation() -> None:
         ("render -f -", "render -f -"),
     ],
 )
-def test_notations_of_go(words: str, meant: str) -> None:
+def test_go_flag_notations(words: str, meant: str) -> None:
     assert unix_flags(words.split()) == meant.split()
 
 
@@ -210,7 +210,7 @@ POD: dict[str, Any] = {
 }
 
 
-async def test_config_show_tells_what_the_operator_overrides(
+async def test_config_show_lists_the_overrides_of_the_operator(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:
     kube = server.kube
@@ -240,7 +240,7 @@ async def test_config_show_tells_what_the_operator_overrides(
     assert any("SCALYR_API_KEY" in remark for remark in told["remarks"])
 
 
-async def test_a_plan_counts_the_start_of_the_operator_that_handles_the_cluster(server: Server) -> None:
+async def test_a_plan_uses_the_startup_options_of_the_responsible_operator(server: Server) -> None:
     """Operators with a controller id have a Lease of their own."""
     kube = server.kube
     named = {"name": "settings", "namespace": "default"}
@@ -268,7 +268,7 @@ async def test_a_plan_counts_the_start_of_the_operator_that_handles_the_cluster(
     assert blue.configuration.endswith("overridden by Pod/blue-0")
 
 
-def test_pod_of_anything_tells_nothing() -> None:
+def test_an_unrelated_pod_provides_no_options() -> None:
     for pod in ({}, {"spec": None}, {"spec": {"containers": [{}]}}):
         assert start_of(pod).overrides == {}
     assert switches(["run", "--", "-noteamsapi"]) == frozenset()

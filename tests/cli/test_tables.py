@@ -37,7 +37,7 @@ def print_at(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
     return printed
 
 
-def test_texts_are_folded_where_they_do_not_fit_and_dates_never(print_at: Callable[[int], str]) -> None:
+def test_texts_wrap_but_dates_do_not(print_at: Callable[[int], str]) -> None:
     assert print_at(56) == FOLDED
     assert print_at(10).startswith(
         "WHEN                  WHY                   NAME\n2026-12-17 12:24:34   the cluster"

@@ -1,4 +1,4 @@
-"""psql in a terminal: a real pseudo-terminal on this side, a real one in the pod."""
+"""psql with real pseudo-terminals, both locally and in the pod."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Keyboard:
         self.screen = self.screen[self.screen.index(text.encode()) + len(text) :]
 
 
-async def test_keys_size_and_exit_code_pass_and_the_terminal_is_as_before(tmp_path: Path) -> None:
+async def test_keys_size_and_exit_code_are_forwarded_and_the_terminal_is_restored(tmp_path: Path) -> None:
     async with local_machine() as machine:
         machine.make_pod("shell", "sleep 600")
         await machine.running("shell")
@@ -76,7 +76,7 @@ async def test_keys_size_and_exit_code_pass_and_the_terminal_is_as_before(tmp_pa
         await keyboard.until("typed42ahead")
         keyboard.type("stty size\r")
         await keyboard.until("33 99")
-        # Only when it has begun: a shell that has not yet started it swallows the interrupt.
+        # Wait until it runs. Before that, the shell swallows the interrupt.
         keyboard.type("sh -c 'echo begun$((1 + 1)); exec sleep 300' || echo interrupted$((1 + 1))\r")
         await keyboard.until("begun2")
         keyboard.type("\x03")

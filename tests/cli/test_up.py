@@ -32,7 +32,7 @@ NAME = "acid-minimal-cluster"
 
 @dataclass(frozen=True)
 class Machine:
-    """A home of its own with addresses of its own."""
+    """A separate home with its own addresses."""
 
     home: Path
     range: str
@@ -52,12 +52,12 @@ class Machine:
         return done.out
 
     def logs(self) -> str:
-        """The end of every log, pods' too."""
+        """Return the end of every log, including those of pods."""
         files = [*self.home.glob("run/*.log"), *self.home.glob("localkube/pods/*/.logs/*.log")]
         return "\n".join(f"== {log}\n{log.read_text(errors='replace')[-6000:]}" for log in files)
 
     def pids(self) -> set[int]:
-        """Every process that was started for this home: it is in the command line, or in the environment."""
+        """Return every process whose command line or environment names this home."""
         found = set()
         for entry in Path("/proc").glob("[0-9]*"):
             try:
@@ -134,7 +134,7 @@ async def test_a_cluster_created_by_up_can_be_changed(machine: Machine) -> None:
     await scaled(machine)
 
 
-def test_a_build_has_another_name_after_any_change(tmp_path: Path) -> None:
+def test_the_build_id_changes_with_any_source_change(tmp_path: Path) -> None:
     (tmp_path / "deep").mkdir()
     program = tmp_path / "deep/program.py"
     program.write_text("pass\n")
@@ -148,7 +148,7 @@ def test_a_build_has_another_name_after_any_change(tmp_path: Path) -> None:
 
 
 def pods_of(machine: Machine) -> set[int]:
-    """Postmasters and Patronis that run now."""
+    """Return the running postmasters and Patronis."""
     marks = (b"postgres\0-D", b"-m\0patroni")
     return {pid for pid in machine.pids() if any(mark in command_line(pid) for mark in marks)}
 
@@ -209,7 +209,7 @@ async def a_killed_psql_leaves_no_statement(machine: Machine) -> None:
 
 
 async def names_work(machine: Machine) -> None:
-    """The manifest's users and databases, the status, the plan, the checks."""
+    """Check the manifest's users and databases, the status, the plan and the health checks."""
     assert await machine.sql("select datdba::regrole from pg_database where datname = 'foo'") == "zalando"
     assert (await machine.must("psql", NAME, stdin="select 'piped';\n")).count("piped") == 1
     wrong = await machine.pgherd("psql", NAME, "-c", "selekt")

@@ -28,7 +28,7 @@ def test_an_assignment_is_a_patch(assignment: str, spec: dict[str, Any]) -> None
     assert patch_of([assignment]) == {"spec": spec}
 
 
-def test_several_meet_in_one_patch() -> None:
+def test_several_assignments_are_merged_into_one_patch() -> None:
     assert patch_of(["volume.size=2Gi", "volume.iops=3000"]) == {"spec": {"volume": {"size": "2Gi", "iops": 3000}}}
 
 

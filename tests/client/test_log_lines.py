@@ -19,7 +19,7 @@ begins without a time
 """
 
 
-def test_lines_are_ordered_by_time_and_stay_whole() -> None:
+def test_lines_are_ordered_by_time_and_not_split() -> None:
     lines = merge([read_lines("acid-0", FIRST.splitlines()), read_lines("acid-1", SECOND.splitlines())])
     assert [(line.source, line.level, line.severity) for line in lines] == [
         ("acid-1", "", ""),

@@ -27,7 +27,7 @@ def users(count: int) -> str:
     return "".join(USER.format(number) for number in range(count))
 
 
-def test_a_text_with_an_object_that_is_too_large_is_not_even_parsed() -> None:
+def test_an_oversized_object_is_refused_before_parsing() -> None:
     text = f"a: 1\n---\nkind: postgresql\nspec:\n  users:\n{users(200_000)}"
     start = time.process_time()
     with pytest.raises(ManifestError, match=r"file: line 2: is too large: \d+ KiB, and an object may have 1536 KiB"):

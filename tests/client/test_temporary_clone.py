@@ -11,7 +11,7 @@ from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, clone_manifes
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
 
 
-def test_every_field_is_copied_that_is_not_left_behind_on_purpose() -> None:
+def test_every_field_is_copied_unless_it_is_listed_as_omitted() -> None:
     source = manifest(
         tolerations=[{"key": "a", "operator": "Exists"}],
         users={"app": []},

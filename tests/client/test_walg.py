@@ -30,7 +30,7 @@ INCREMENT = {
 }
 
 
-def test_increments_name_what_they_build_on() -> None:
+def test_increments_name_their_parent() -> None:
     full, increment = backups(json.dumps([INCREMENT, FULL]).encode())
     assert (full["name"], full["parent"], full["timeline"]) == (FULL["backup_name"], None, 2)
     assert (full["startLsn"], full["compressedSize"]) == ("1/4000028", 9_000_000)

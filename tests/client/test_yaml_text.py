@@ -40,7 +40,7 @@ def test_keys_are_text(text: str, key: str) -> None:
     assert document.line(f"users.{key}") == 3 or "." in key or ":" in key
 
 
-def test_a_key_that_becomes_another_text_is_a_warning() -> None:
+def test_a_key_that_is_converted_to_another_string_is_a_warning() -> None:
     text = "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {name: acid-a}\nspec:\n  users:\n    no: []\n"
     (document,) = documents(text, "file")
     (remark,) = [remark for remark in findings(document).remarks if remark.path == "spec.users.false"]
@@ -54,7 +54,7 @@ def test_a_key_that_cannot_be_text_is_a_fault(text: str) -> None:
 
 
 @pytest.mark.parametrize("value", [*KUBECTL, "a: b", "# c", "é", "a\nb", "'", ""])
-def test_text_stays_text_when_it_is_written_and_read(value: str) -> None:
+def test_strings_survive_a_round_trip(value: str) -> None:
     """This includes programs that use kubectl's library, where an unquoted ``1e3`` is a number."""
     assert load(dump({"x": value, value: "x"})) == {"x": value, value: "x"}
 

@@ -1,4 +1,4 @@
-"""The configuration is read again on each change, as a whole or not at all, on a real API server (localkube's)."""
+"""The configuration is reloaded on each change, completely or not at all. The tests use localkube's API server."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ async def life(tmp_path: Path) -> AsyncIterator[Life]:
 
 
 @pytest.mark.parametrize("source", [OBJECT, CONFIG_MAP], ids=["object", "configmap"])
-async def test_a_change_counts_at_once_and_wakes_the_clusters(life: Life, source: ConfigurationSource) -> None:
+async def test_a_change_applies_at_once_and_triggers_passes(life: Life, source: ConfigurationSource) -> None:
     life.source = source
     life.create(docker_image="one:1")
     async with life.operating() as live:
@@ -126,7 +126,7 @@ async def test_a_change_counts_at_once_and_wakes_the_clusters(life: Life, source
 
 
 @pytest.mark.parametrize("source", [OBJECT, CONFIG_MAP], ids=["object", "configmap"])
-async def test_one_with_faults_is_refused_as_a_whole_with_all_of_them(
+async def test_an_invalid_configuration_is_refused_completely_with_all_faults(
     life: Life, source: ConfigurationSource, caplog: pytest.LogCaptureFixture
 ) -> None:
     life.source = source
@@ -170,7 +170,7 @@ async def test_the_condition_is_written_once_and_not_again(life: Life) -> None:
     assert life.events() == {}
 
 
-async def test_options_that_went_into_what_runs_keep_their_value_and_say_so(
+async def test_options_that_need_a_restart_keep_their_value_and_are_reported(
     life: Life, caplog: pytest.LogCaptureFixture
 ) -> None:
     life.create(docker_image="one:1", workers=4)
@@ -197,7 +197,9 @@ async def test_a_remark_is_logged_once(life: Life, caplog: pytest.LogCaptureFixt
     assert len([text for text in caplog.messages if "is above max_instances" in text]) == 1
 
 
-async def test_a_deleted_one_changes_nothing_and_a_new_one_counts(life: Life, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_deleted_configuration_changes_nothing_and_a_new_one_applies(
+    life: Life, caplog: pytest.LogCaptureFixture
+) -> None:
     life.create(docker_image="one:1")
     async with life.operating() as live:
         life.cluster.api.delete(OBJECTS, NAMESPACE, "settings")
@@ -216,7 +218,7 @@ async def test_a_standby_follows_and_writes_nothing(life: Life) -> None:
     assert life.events() == {}
 
 
-async def test_other_objects_beside_it_do_not_matter(life: Life) -> None:
+async def test_other_configuration_objects_are_ignored(life: Life) -> None:
     life.create(docker_image="one:1")
     async with life.operating() as live:
         life.cluster.api.create(
@@ -261,8 +263,8 @@ def test_settings_that_need_a_restart_are_known_options() -> None:
     assert set(AT_START) <= set(all_options())
 
 
-async def test_the_running_operator_carries_a_change_to_its_clusters(life: Life) -> None:
-    """The whole operator in process, without pods: StatefulSets get the new image, and a bad one changes nothing."""
+async def test_the_running_operator_applies_a_change_to_its_clusters(life: Life) -> None:
+    """The operator runs in this process, without pods. StatefulSets get the new image. An invalid change is ignored."""
     life.create(docker_image="one:1", enable_pgversion_env_var=True, debug={"enable_database_access": False})
     environment = {"OPERATOR_NAMESPACE": NAMESPACE, "POSTGRES_OPERATOR_CONFIGURATION_OBJECT": "settings"}
     for name in ("acid-one", "acid-two"):

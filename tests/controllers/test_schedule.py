@@ -66,7 +66,7 @@ async def test_a_permanent_failure_is_retried_with_backoff() -> None:
 
 
 @pytest.mark.looptime
-async def test_and_does_not_slow_down_the_rest() -> None:
+async def test_a_permanent_failure_does_not_delay_other_work() -> None:
     """Patroni sends no event when a replica catches up, so a rolling update would stall for sixteen minutes."""
     assert await pause(WAITS, REFUSED) == 10.0
     assert await pause(UNHEALTHY, REFUSED) == UNHEALTHY_INTERVAL
@@ -82,6 +82,6 @@ async def test_changes_that_patroni_sees_late_are_rechecked_despite_failures() -
 
 
 @pytest.mark.looptime
-async def test_a_server_that_asks_for_patience_gets_it() -> None:
+async def test_retry_after_is_honored() -> None:
     busy = Overloaded("too many requests", code=429, retry_after=40)
     assert await pause(WAITS, busy, before=0) == 40.0

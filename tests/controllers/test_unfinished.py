@@ -1,4 +1,4 @@
-"""Between two passes: which clusters a change is not done with yet."""
+"""Tracking of the clusters whose change is still in progress between two passes."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_states_that_need_another_pass(
     assert is_unfinished(planned, PassEnd(errors, **end)) is unfinished
 
 
-def test_an_upgrade_that_waits_for_a_person_is_done_with() -> None:
+def test_an_upgrade_that_waits_for_approval_counts_as_finished() -> None:
     """Otherwise programs that wait for "idle" would also wait for that user."""
     kept = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7"})}
     said = "acid-demo-1 keeps previous data. To fix: pgherd upgrade acid-demo --confirm, or --back"
@@ -52,7 +52,7 @@ def test_an_upgrade_that_waits_for_a_person_is_done_with() -> None:
     assert not is_unfinished(planned, PassEnd([]))
 
 
-def test_a_cluster_in_which_nothing_moves_is_given_up_until_it_is_changed() -> None:
+def test_a_stalled_cluster_counts_as_finished_until_it_changes() -> None:
     unfinished, patience = Unfinished(), 600.0
     assert unfinished.since(KEY, patience) is None
     unfinished.note(KEY, 1, moved=True)

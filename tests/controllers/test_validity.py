@@ -66,7 +66,7 @@ async def test_all_faults_are_reported_at_once() -> None:
     assert "spec.users.c" in told
 
 
-async def test_a_name_against_the_rule_is_invalid_and_not_managed() -> None:
+async def test_a_cluster_with_an_invalid_name_is_not_managed() -> None:
     found = await ahead(options=PREFIX, spec={"teamId": "other"}, was={}, without="everything")
     assert list(found.plan.steps) == []
     word, validity, told = said(found)
@@ -77,7 +77,7 @@ async def test_a_name_against_the_rule_is_invalid_and_not_managed() -> None:
     assert said(found)[0] == "Creating"
 
 
-async def test_sidecars_that_are_switched_off_only_keep_a_new_cluster_from_being_made() -> None:
+async def test_disabled_sidecars_block_only_the_creation_of_a_cluster() -> None:
     off = {"enable_sidecars": False}
     found = await ahead(options=off, spec=SIDECAR, was={}, without="everything")
     assert "spec.sidecars: are switched off by the operator" in said(found)[2]

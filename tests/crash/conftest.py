@@ -1,4 +1,4 @@
-"""Hundreds of interrupted runs warn of each interruption: only errors are worth a line here."""
+"""Logs only errors, because hundreds of interrupted runs would warn about each interruption."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ KEEPER = "keeper"
 
 @dataclass
 class Gate:
-    """``interrupt`` is asked with each changing statement: ``before`` keeps it from the server."""
+    """``interrupt`` is called for each write statement. If it returns ``before``, the statement is not forwarded."""
 
     server: Server
     tls: ssl.SSLContext = field(repr=False)
@@ -62,14 +62,14 @@ class Gate:
             body = await reader.readexactly(struct.unpack("!I", length)[0] - 4)
             statement = body.split(b"\0")[kind == b"P"].decode() if kind in (b"Q", b"P") else ""
             if statement.lstrip().upper().startswith(CHANGES) and self.interrupt(_shown(statement)) == "before":
-                return  # the connection of the dead breaks, and the server rolls back
+                return  # the dead operator's connection breaks, and the server rolls back
             to_server.write(kind + length + body)
             kind = await reader.readexactly(1)
 
     # --- actions of a database administrator
 
     def clean(self) -> None:
-        """The server as a new cluster's: its superuser has the first password, and there are no other roles."""
+        """Reset the server to a new cluster: the superuser has its first password, and there are no other roles."""
         with self.keeper() as session:
             rows = session.execute(
                 r"SELECT rolname FROM pg_roles WHERE rolname NOT IN ('postgres', 'keeper') AND rolname NOT LIKE 'pg\_%'"

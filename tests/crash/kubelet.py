@@ -1,7 +1,7 @@
-"""Pods without processes: a node that binds every pod, says that it runs, and ends it when it is deleted.
+"""A node without processes: it binds every pod, reports it as running, and removes it when it is deleted.
 
-Runs in localkube in place of the real node, whose pods are processes (``tests/e2e``). A pod's role label and the
-ConfigMaps of its cluster are written as Patroni would write them.
+It replaces localkube's real node, which ``tests/e2e`` covers. It also writes each pod's role label and the cluster's
+ConfigMaps, as Patroni would.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ class Kubelet:
         self._api.patch("pods", namespace, pod, {"metadata": {"annotations": annotations}})
 
     def label(self, group: Group) -> None:
-        """Patroni's callback: every member carries its role."""
+        """Label every member with its role, as Patroni's callback does."""
         assert self._api is not None
         namespace = next(place for (place, _), one in self.groups.items() if one is group)
         for name in group.members:

@@ -22,7 +22,7 @@ PORT = 8008
 
 @dataclass
 class Member:
-    """``started``: the value of ``max_connections`` that its PostgreSQL started with, and ``since`` when it runs."""
+    """``started`` is the ``max_connections`` that its PostgreSQL started with, and ``since`` the start time."""
 
     name: str
     address: str
@@ -83,7 +83,7 @@ class Group:
 
 
 Interruption = Callable[[str], str]
-"""Asked with ``PATCH /config`` or the like before a request that changes something: ``""``, ``before`` or ``after``."""
+"""Called before each changing request, such as ``PATCH /config``. Returns ``""``, ``before`` or ``after``."""
 
 
 class PatroniStub:

@@ -39,7 +39,7 @@ class Done:
 
 
 class Programs:
-    """The node of :class:`localkube.cluster.Cluster`, as far as the operator asks it for anything."""
+    """The parts of :class:`localkube.cluster.Cluster`'s node that the operator uses."""
 
     def __init__(self, kubelet: Kubelet) -> None:
         self._kubelet = kubelet
@@ -48,7 +48,7 @@ class Programs:
     async def exec(
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
     ) -> Exec:
-        """Begin to upgrade, or to restore."""
+        """Start an upgrade or a restore."""
         script = " ".join(command)
         version, operation = (re.search(rf"{name}=([\w-]+)", script) for name in ("PGVERSION", "PGHERD_OPERATION"))
         assert version is not None, script

@@ -93,7 +93,7 @@ SCENARIOS = {
         Scenario(
             "roll and shrink", {"numberOfInstances": 2, "resources": {"requests": {"cpu": "20m"}}}, THREE, leader=2
         ),
-        # The StatefulSet is recreated, and adopts a leader that is one too many.
+        # The StatefulSet is recreated, and adopts a leader that must be removed.
         Scenario("larger volume and shrink", {"volume": {"size": "2Gi"}, "numberOfInstances": 1}, THREE, leader=2),
         Scenario("sleep", {"hibernated": True}, THREE, leader=2),
         Scenario("wake", {"hibernated": None}, TWO, asleep=True),

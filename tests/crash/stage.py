@@ -157,12 +157,12 @@ class Run:
         self.stage.cluster.api.create(OPERATIONS, {"metadata": metadata, "spec": spec})
 
     def operation(self) -> Mapping[str, Any]:
-        """The status of that operation."""
+        """Return the status of that operation."""
         request = self.stage.cluster.api.get(OPERATIONS, self.namespace, "wish")
         return {"phase": "", **request.get("status", {})}
 
     def lead(self, name: str) -> None:
-        """A failover: Patroni's own decision."""
+        """Simulate a failover by Patroni."""
         self.group.leader = name
         self.group.timeline += 1
         self.stage.kubelet.label(self.group)
@@ -174,7 +174,7 @@ class Run:
         self.disturbed.append(Rule(action, verb="watch", namespace=self.namespace, **fields))
 
     def often(self) -> None:
-        """Everything is listed again twice a second instead of once an hour."""
+        """List everything twice a second instead of once an hour."""
         self.timing = replace(self.timing, relist=0.5)
 
     def revision(self) -> int:
@@ -191,10 +191,10 @@ class Run:
     # --- the operator
 
     async def operate(self, done: Callable[[], bool], what: str = "", at: int = 0, stale: int = 0) -> list[str]:
-        """Run an operator until ``done`` and quiet, meet effect call ``at``, and return the effects that were counted.
+        """Run an operator until ``done`` and idle, interrupt effect call ``at``, and return the counted effects.
 
-        One that dies is started again from nothing. ``stale``: its first lists show this revision. AssertionError when
-        the end is not reached.
+        A dead operator is restarted without any state. With ``stale``, its first lists show that revision. Raises
+        AssertionError if the run does not finish.
         """
         faults = self.stage.cluster.faults
         faults.clear()
@@ -292,7 +292,7 @@ class Run:
         )
 
     def settled_again(self) -> Callable[[], bool]:
-        """Settled after an operator has looked and its caches have caught up."""
+        """True if the cluster is settled after a pass, and the operator's caches are current."""
 
         def done() -> bool:
             return self._caught_up() and self.settled()
@@ -307,7 +307,7 @@ class Run:
         return versions[0] == versions[1]
 
     def gone(self) -> bool:
-        """The resource and all that can be found by its label are gone."""
+        """True if the resource and all objects with its label are deleted."""
         labelled = {"cluster-name": NAME}
         kinds = [kind for kind in KINDS if kind != RESOURCES]
         api = self.stage.cluster.api
@@ -326,7 +326,7 @@ class Run:
             return None
 
     def members(self) -> list[Object]:
-        """The database pods; those of poolers have random names."""
+        """Return the database pods. Pooler pods have random names."""
         return [one for one in self.list("pods") if "connection-pooler" not in one["metadata"]["labels"]]
 
     def list(self, kind: str) -> list[Object]:

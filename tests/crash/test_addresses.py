@@ -24,7 +24,7 @@ HERE = f"127.{os.getpid() % 200 + 20}.{os.getpid() // 200 % 250}.77"
 
 @pytest.fixture
 async def theirs() -> AsyncIterator[Group]:
-    """Cluster ``theirs`` of one member, at an address that was ours; a restart is pending."""
+    """Create the one-member cluster ``theirs`` at an address that was ours, with a pending restart."""
     group = Group({"postgresql": {"parameters": {"max_connections": "100"}}})
     stub = PatroniStub(lambda _: None)
     await stub.start()

@@ -1,10 +1,10 @@
-"""An operator that is interrupted anywhere ends where one that is not does, and does no harm on the way.
+"""An operator that is interrupted at any call reaches the same state as an uninterrupted one, and does no harm.
 
-Every scenario runs once undisturbed, which gives the number of its effect calls and the picture of its end. Then it
-runs again for each of these calls and each kind of interruption (:mod:`crash.deaths`), from the same start, and has to
-end with the same picture, the invariants of :mod:`crash.watcher` held all the way.
+Each scenario first runs undisturbed, which gives the number of effect calls and the final state. It then runs again for
+each call and each kind of interruption (:mod:`crash.deaths`). Every run must reach that state and keep the invariants
+of :mod:`crash.watcher`.
 
-All of it is ``make test-crash`` (PGHERD_CRASH=all). An ordinary run takes a few of the calls, others in each scenario.
+``make test-crash`` (PGHERD_CRASH=all) runs all of them. An ordinary run takes a few calls, different in each scenario.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ async def platform(tmp_path: Path) -> AsyncIterator[Stage]:
 
 
 def points(total: int, what: str, name: str) -> Iterator[int]:
-    """The effect calls that are met, from 1."""
+    """Return the numbers of the effect calls to interrupt, counted from 1."""
     if EVERYTHING:
         yield from range(1, total + 1)
         return
@@ -50,7 +50,7 @@ def differences(is_: Mapping[str, str], desired: Mapping[str, str]) -> list[str]
 
 
 async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0) -> tuple[Run, list[str]]:
-    """One run from its start to its end."""
+    """Run a scenario once."""
     run = where.run(**scenario.options)
     await scenario.prepare(run)
     drawn = passwords(run)
@@ -86,7 +86,7 @@ async def test_a_start_with_nothing_to_do_writes_nothing(platform: Stage) -> Non
     assert await run.operate(run.settled) == []
 
 
-async def test_patroni_that_hears_of_it_later_than_we_do(platform: Stage) -> None:
+async def test_a_pending_restart_that_the_leader_reports_late(platform: Stage) -> None:
     """A member records a pending restart on its pod. That triggers a pass before the leader knows of the restart."""
     run = platform.run()
     run.create()
@@ -108,7 +108,7 @@ async def test_patroni_that_hears_of_it_later_than_we_do(platform: Stage) -> Non
     assert run.group.restarts == ["acid-demo-0"]
 
 
-async def test_a_new_operator_that_is_shown_the_past(platform: Stage) -> None:
+async def test_a_new_operator_with_stale_lists(platform: Stage) -> None:
     """The first lists come from a lagging server. No step is repeated or undone."""
     run = platform.run()
     run.create(numberOfInstances=3)
@@ -127,7 +127,7 @@ async def test_a_new_operator_that_is_shown_the_past(platform: Stage) -> None:
 
 
 @pytest.mark.parametrize("action", ["duplicate-events", "delay-events"])
-async def test_events_twice_and_late(platform: Stage, action: str) -> None:
+async def test_duplicate_and_late_events(platform: Stage, action: str) -> None:
     run = platform.run()
     run.disturb(action, seconds=0.05, times=0)
     run.create(numberOfInstances=3)
@@ -154,7 +154,7 @@ async def test_no_write_is_repeated_because_its_event_is_late(platform: Stage) -
 
 
 @pytest.mark.parametrize("resource", ["pods", "statefulsets.apps", "secrets", RESOURCES])
-async def test_lost_events_cost_time_only(platform: Stage, resource: str) -> None:
+async def test_lost_events_only_cause_a_delay(platform: Stage, resource: str) -> None:
     """Every third event of a kind is lost. Periodic lists make up for it."""
     run = platform.run()
     run.disturb("drop-events", resource=resource, nth=3, times=4)

@@ -23,8 +23,10 @@ REQUESTS = {
     "PATCH PodDisruptionBudget": 2,
     "PATCH StatefulSet": 1,
 }
-"""Once each, but for the two that all clusters of a namespace share: looked for, made, and seen. An event for each kind
-and the status, as often as it says something new, come on top."""
+"""One request for each object. The two objects that a namespace's clusters share are read, created and read again.
+
+Events and status updates are counted separately.
+"""
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
-"""A rotation that is interrupted at any call or statement ends well, and locks no client out on the way.
+"""A rotation that is interrupted at any call or statement completes, and never locks a client out.
 
-Real here: the operator, localkube's API server, and PostgreSQL, on which a client logs in all the time with what the
-Secret holds.
+The operator, localkube's API server and PostgreSQL are real. A client continuously logs in with the Secret's content.
 """
 
 from __future__ import annotations

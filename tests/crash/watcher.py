@@ -18,7 +18,7 @@ RESOURCES = "postgresqls.acid.zalan.do"
 
 
 class Watcher:
-    """Collects ``violations``: sentences."""
+    """Collects a description of each violation in ``violations``."""
 
     def __init__(self, kubelet: Kubelet) -> None:
         self.violations: list[str] = []

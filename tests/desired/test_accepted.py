@@ -1,6 +1,6 @@
-"""A real API server takes every manifest by server-side apply, which sees more than a schema: names, references, keys.
+"""A real API server accepts every manifest by server-side apply.
 
-Defaults and validation of Kubernetes are the judge here; nothing runs.
+Its defaulting and validation check more than a schema: names, references and keys. No pod runs.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def create_as_patroni(server: KubeServer, manifest: dict[str, Any], namespace: s
 
 
 @pytest.mark.parametrize("example", EXAMPLES)
-def test_applied_twice_is_applied_once(kubernetes_server: KubeServer, example: str) -> None:
+def test_applying_twice_changes_nothing(kubernetes_server: KubeServer, example: str) -> None:
     namespace = f"desired-{example}"
     create_namespace(kubernetes_server, namespace)
     ctx = EXAMPLES[example]()
@@ -106,14 +106,14 @@ def test_every_variation_is_accepted(kubernetes_server: KubeServer) -> None:
     assert {name for name, _ in refused} == REFUSED
 
 
-def test_the_judge_refuses(kubernetes_server: KubeServer) -> None:
+def test_the_server_refuses_an_invalid_manifest(kubernetes_server: KubeServer) -> None:
     create_namespace(kubernetes_server, "desired-variations")
     [service] = [child for child in desired_children(context()) if identity(child) == "Service/acid-demo"]
     spec = {**service["spec"], "ports": [{"name": "postgresql", "port": 0}]}
     assert apply(kubernetes_server, {**service, "spec": spec}, "desired-variations", dry=True).code == 422
 
 
-def test_the_server_says_we_own_what_we_think_we_own(kubernetes_server: KubeServer) -> None:
+def test_the_server_agrees_about_our_field_ownership(kubernetes_server: KubeServer) -> None:
     """Otherwise a resync would apply such an object again and again (see :mod:`pgherd.facts.fingerprint`)."""
     create_namespace(kubernetes_server, "desired-owned")
     seen: set[str] = set()

@@ -167,7 +167,7 @@ def test_a_misspelt_owner_is_named_with_the_role_that_was_meant() -> None:
     assert remarks(manifest, elsewhere) == [("spec.databases.shop", sentence)]
 
 
-def test_owners_from_elsewhere_are_not_doubted() -> None:
+def test_owners_from_other_sources_cause_no_warning() -> None:
     config = parse_configmap({"infrastructure_roles_secret_name": "roles"})
     assert remarks(minimal(databases={"foo": "stranger"}), config) == []
     assert remarks(minimal(preparedDatabases={"a": {}}, databases={"foo": "a_owner"}), CONFIG) == []

@@ -29,7 +29,7 @@ FACTS = {"pod_secret_keys": ["A"], "pod_configmap": {"A": "1"}, "backup_secret_k
 
 @st.composite
 def combinations(draw: st.DrawFn) -> Context:
-    """A few variations at once; a later one wins where two say something about the same thing."""
+    """Combine a few variations. If two set the same field, the later one wins."""
     names = draw(st.lists(st.sampled_from(sorted(VARIATIONS)), min_size=2, max_size=6, unique=True))
     spec: dict[str, Any] = {}
     options: dict[str, Any] = {}
@@ -82,7 +82,7 @@ def test_every_mount_has_a_volume(ctx: Context) -> None:
 
 
 @given(combinations())
-def test_every_secret_that_a_pod_reads_is_made(ctx: Context) -> None:
+def test_every_secret_that_a_pod_reads_is_created(ctx: Context) -> None:
     """Covers only the roles of this cluster; a clone's source has its own."""
     made = {desired.name for desired in role_secrets(ctx) if desired.namespace == ctx.namespace}
     for child in desired_children(ctx):

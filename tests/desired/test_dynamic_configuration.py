@@ -36,7 +36,7 @@ def patch(spec: dict[str, Any], effective: dict[str, Any] | None = None, **facts
 
 
 def applied(effective: Any, change: Any) -> Any:
-    """Patroni's own rule: a merge in which null removes."""
+    """Merge as Patroni does: null removes a key."""
     if not isinstance(change, dict):
         return change
     result = dict(effective) if isinstance(effective, dict) else {}
@@ -52,7 +52,7 @@ def parameters(**values: str) -> dict[str, Any]:
     return {"postgresql": {"version": "18", "parameters": values}}
 
 
-def test_nothing_to_say() -> None:
+def test_no_difference_gives_no_patch() -> None:
     assert patch({}) == {}
 
 
@@ -177,7 +177,7 @@ def test_a_dropped_parameter_returns_to_the_default_of_the_image() -> None:
     assert patch({}, applied(live, expected), dropped=dropped) == {}
 
 
-def test_the_image_s_defaults_are_the_image_s() -> None:
+def test_the_assumed_image_defaults_match_the_image() -> None:
     began = configure(parse(A), machine()).patroni["bootstrap"]["dcs"]
     assert {key: began[key] for key in IMAGE_SETTINGS} == IMAGE_SETTINGS
     parameters = dict(began["postgresql"]["parameters"])
@@ -185,7 +185,7 @@ def test_the_image_s_defaults_are_the_image_s() -> None:
     assert parameters == IMAGE_PARAMETERS
 
 
-def test_which_keys_the_manifest_has_a_say_in() -> None:
+def test_keys_that_the_manifest_controls() -> None:
     spec = {
         "patroni": {"ttl": 40, "loop_wait": 0, "synchronous_mode": False, "pg_hba": ["x"], "slots": {"cdc": SLOT}},
         **parameters(work_mem="1MB", shared_buffers="1GB"),
@@ -228,7 +228,7 @@ def test_streams_need_slots_and_logical_wal() -> None:
 
 
 def test_removing_streams_keeps_the_wal_level() -> None:
-    """Going back would restart every member, and saves next to nothing."""
+    """Lowering it would restart every member for little gain."""
     live = {"postgresql": {"parameters": {"wal_level": "logical"}}}
     dropped = Keys(parameters=frozenset({"wal_level"}))
     assert "postgresql" not in patch({}, live, dropped=dropped)
@@ -254,7 +254,7 @@ SLOTS = st.dictionaries(NAMES, st.dictionaries(st.sampled_from(["type", "databas
     SLOTS,
     st.dictionaries(NAMES, st.one_of(st.text(max_size=5), st.integers(), st.booleans(), st.none())),
 )
-def test_a_patch_says_all_at_once(
+def test_one_patch_removes_all_differences(
     patroni: dict[str, Any], desired: dict[str, str], live_slots: dict[str, Any], live: dict[str, Any]
 ) -> None:
     """After applying the patch no difference remains, for any previous configuration."""

@@ -39,13 +39,13 @@ CASES = [(example, name) for example in EXAMPLES for name in objects(example)]
 
 
 @pytest.mark.parametrize(("example", "name"), CASES)
-def test_object_is_the_reference_s(example: str, name: str) -> None:
+def test_each_object_matches_the_zalando_operator(example: str, name: str) -> None:
     children = {identity(child): child for child in desired_children(EXAMPLES[example]())}
     assert normalised(children[name]) == normalised(objects(example)[name])
 
 
 @pytest.mark.parametrize("example", EXAMPLES)
-def test_no_object_is_missing_or_made_up(example: str) -> None:
+def test_no_object_is_missing_or_extra(example: str) -> None:
     assert sorted(map(identity, desired_children(EXAMPLES[example]()))) == sorted([*objects(example), *BEYOND[example]])
 
 
@@ -55,7 +55,7 @@ def environment(statefulset: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("example", EXAMPLES)
-def test_environment_is_the_reference_s_in_text_and_order(example: str) -> None:
+def test_the_environment_matches_the_zalando_operator_in_text_and_order(example: str) -> None:
     """Stricter than semantic identity: order matters for ``$(NAME)``, and the dynamic configuration for a bootstrap."""
     ctx = EXAMPLES[example]()
     expected = objects(example)[f"StatefulSet/{ctx.name}"]

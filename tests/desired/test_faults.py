@@ -111,7 +111,7 @@ def test_faults_are_reported(spec: dict[str, Any], options: dict[str, Any], reas
     assert reasons(spec, options) == [reason]
 
 
-def test_nothing_to_tell() -> None:
+def test_a_valid_manifest_has_no_notices() -> None:
     assert reasons({"users": {"a": []}, "connectionPooler": {"user": "x"}}) == []
 
 

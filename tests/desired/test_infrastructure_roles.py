@@ -44,7 +44,7 @@ def test_numbered_keys_up_to_the_first_gap() -> None:
     }
 
 
-def test_a_configmap_beside_the_secret_adds_and_wins() -> None:
+def test_a_configmap_extends_and_overrides_the_secret() -> None:
     text = "{inrole: [x, y], user_flags: [createdb], db_parameters: {log_statement: all, statement_timeout: 7}}"
     sources = {"roles": source({"robot": text, "second": "admin_role: admin"}, u="robot", p="1", robot="2", second="3")}
     assert read(sources, infrastructure_roles_secrets=[ONE]) == {
@@ -96,7 +96,7 @@ def test_definitions_are_read_in_order() -> None:
     assert [one.secretname for one in role_definitions(config)] == ["roles", "old"]
 
 
-def test_they_become_roles_with_a_secret() -> None:
+def test_infrastructure_roles_get_a_secret() -> None:
     roles = {
         "robot": InfrastructureRole(password=Secret("x"), flags=("createdb",), member_of=("g",), settings={"a": "b"}),
         "app": InfrastructureRole(password=Secret("y")),

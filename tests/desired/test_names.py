@@ -1,4 +1,4 @@
-"""Names of children that are made from a long name of the cluster."""
+"""Names of children that are derived from a long cluster name."""
 
 from __future__ import annotations
 

@@ -74,7 +74,7 @@ def test_the_limits_are_those_of_patroni() -> None:
     ],
     ids=str,
 )
-def test_each_pause_that_patroni_shortens_is_named(settings: dict[str, int]) -> None:
+def test_each_timeout_that_patroni_shortens_is_reported(settings: dict[str, int]) -> None:
     given = {key: value for key, value in settings.items() if value}
     before = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10} | given
     after = dict(before)

@@ -74,7 +74,7 @@ def test_with_the_option_every_pod_passes() -> None:
     assert not {"PodSecurityViolated", "PodSecurityWins", "PodSecurityKept"} & set(reasons(restricted(**EVERYTHING)))
 
 
-def test_the_manifest_decides_before_the_option() -> None:
+def test_the_manifest_overrides_the_option() -> None:
     asked = context(manifest(podSecurityRestricted=True))
     assert pod_template(asked)["spec"]["securityContext"]["runAsNonRoot"]
     assert pod_template(restricted(podSecurityRestricted=False))["spec"]["securityContext"] == {}
@@ -95,7 +95,7 @@ def test_root_is_an_error(ctx: Context, path: str) -> None:
     assert "podSecurityRestricted" in fault.fix
 
 
-def test_options_that_lose_are_named_but_not_a_default() -> None:
+def test_overridden_options_are_reported_unless_they_are_defaults() -> None:
     ctx = restricted({**ON, "spilo_privileged": True, "additional_pod_capabilities": ["SYS_NICE"]})
     told = [notice.message for notice in advice(ctx) if notice.reason == "PodSecurityWins"]
     assert [message.split(":")[0] for message in told] == [
@@ -129,7 +129,7 @@ def test_a_refused_volume_is_reported() -> None:
     assert any("volume mine: hostPath" in message for message in told)
 
 
-def test_a_cluster_that_was_taken_over_keeps_what_it_has_until_it_asks() -> None:
+def test_an_adopted_cluster_keeps_its_settings_until_its_manifest_changes_them() -> None:
     before, with_option = (context(manifest(), options, taken_over=True) for options in ({}, ON))
     assert desired_statefulset(before) == desired_statefulset(with_option)
     assert "PodSecurityKept" in reasons(with_option)
@@ -152,7 +152,7 @@ _NAMES = (f"pod-{number}" for number in itertools.count())
 
 
 def admit(server: KubeServer, namespace: str, template: Manifest) -> tuple[int, str]:
-    """Status and message of making the pod, without keeping it."""
+    """Return the status and message of a dry run that creates the pod."""
     spec = {key: value for key, value in template["spec"].items() if key != "priorityClassName"}
     if "volumes" in spec or "pgdata" in str(spec):
         spec["volumes"] = [{"name": "pgdata", "persistentVolumeClaim": {"claimName": "data"}}, *spec.get("volumes", ())]
@@ -175,7 +175,9 @@ def test_a_namespace_that_enforces_the_standard(kubernetes_server: KubeServer, n
 
 
 @pytest.mark.parametrize("name", [*REFUSED, "host path"])
-def test_the_api_server_refuses_what_we_say_it_would(kubernetes_server: KubeServer, namespace: str, name: str) -> None:
+def test_the_api_server_refuses_the_pods_that_we_warn_about(
+    kubernetes_server: KubeServer, namespace: str, name: str
+) -> None:
     template = revealed(pod_template(restricted(initContainers=[{"name": "mine", "image": "i:1"}])))
     fields, _ = REFUSED.get(name, ({}, ""))
     [container] = template["spec"]["initContainers"]

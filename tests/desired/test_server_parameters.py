@@ -22,7 +22,7 @@ def versions(name: str) -> list[int]:
     return [max(OLDEST, rule.version_from) for rule in rules if (rule.version_till or OLDEST + 1) > OLDEST]
 
 
-def test_every_parameter_that_patroni_knows_is_known_and_no_other() -> None:
+def test_the_known_parameters_are_exactly_those_of_patroni() -> None:
     assert {name.lower() for name in validator.parameters if versions(name)} == set(KINDS)
     assert set(validator.recovery_parameters) == OF_RECOVERY
 
@@ -47,7 +47,7 @@ def test_a_value_is_named_as_ignored_when_patroni_ignores_it(value: str) -> None
         ("restore_command", "x", "a: has no effect: Patroni decides what a server recovers from; remove it"),
     ],
 )
-def test_the_fix_is_what_was_meant(name: str, value: str, sentence: str) -> None:
+def test_the_fix_suggests_the_intended_value(name: str, value: str, sentence: str) -> None:
     assert str(parameter_fault("a", name, value)) == sentence
 
 

@@ -67,7 +67,7 @@ def test_binding_of_the_configuration() -> None:
 
 
 @pytest.mark.parametrize("text", ["kind: [", "just text", "kind: Pod", "- kind: ServiceAccount"])
-def test_a_definition_that_is_none(text: str) -> None:
+def test_an_invalid_definition(text: str) -> None:
     with pytest.raises(ManifestError, match=r"configuration\.kubernetes\.pod_service_account_definition"):
         desired_service_account(context(options={"pod_service_account_definition": text}))
 

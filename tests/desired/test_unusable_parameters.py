@@ -76,7 +76,7 @@ def test_segments_of_another_size_and_huge_pages_count() -> None:
     [{"max_wal_size": "24MB"}, {"shared_buffers": "900GB"}, {"ssl": "off"}],
     ids=lambda one: next(iter(one)),
 )
-def test_a_running_cluster_keeps_its_value_and_takes_over_the_rest(parameters: dict[str, str]) -> None:
+def test_a_running_cluster_keeps_its_value_and_applies_the_other_changes(parameters: dict[str, str]) -> None:
     was, members = spec({"shared_buffers": "100MB", "work_mem": "4MB"}), [LEADER, REPLICA]
     assert lines(plan(members, spec=spec({"shared_buffers": "100MB", "work_mem": "4MB"} | parameters), was=was)) == []
     desired = spec({"shared_buffers": "100MB", "work_mem": "8MB"} | parameters)

@@ -1,4 +1,4 @@
-"""Citations of the specification have one form and lead to something that exists (docs/specification/README.md)."""
+"""Citations of the specification have one form and an existing target (docs/specification/README.md)."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def citing_files() -> Iterator[Path]:
                 yield path
 
 
-def test_each_citation_leads_somewhere() -> None:
+def test_each_citation_has_a_target() -> None:
     wrong = [
         f"{path.relative_to(ROOT)}:{line}: {complaint}"
         for path in citing_files()
@@ -71,7 +71,7 @@ def test_each_citation_leads_somewhere() -> None:
     "text",
     ["spec lifecycle 4.99", "spec objects 5.5,\n# 99", "spec objects Q99", "spec lifecycle W-99", "spec nothing 1.2"],
 )
-def test_a_citation_that_leads_nowhere_is_noticed(text: str) -> None:
+def test_a_citation_without_a_target_is_noticed(text: str) -> None:
     assert [complaint for _, complaint in complaints(text) if complaint.startswith("there is no")]
 
 

@@ -1,4 +1,4 @@
-"""Files that comments and docstrings name exist, and the map of a package leaves none of its files out."""
+"""Files that comments and docstrings name exist, and each package's docstring lists all its files."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ LOG_TAIL = 60
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Before any fixture: nothing is started for a test that cannot run."""
+    """Skip a test that cannot run, before any fixture starts."""
     desired = [word for mark in item.iter_markers("needs") for word in mark.args]
     if missing := sorted(set(desired) - offered()):
         pytest.skip("needs " + "; ".join(NEEDS[word] for word in missing))
@@ -31,7 +31,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """A failure shows the last lines of the logs of the platforms that the test used."""
+    """Attach the end of the platforms' logs to a failure."""
     report = yield
     if report.failed and isinstance(item, pytest.Function):
         for used in {id(one): one for one in item.funcargs.values() if isinstance(one, Platform)}.values():
@@ -44,7 +44,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 @pytest.fixture(autouse=True)
 def invariants() -> Iterator[None]:
-    """A test fails that saw a second primary, a stale leader or the end of a last copy (tests/invariants.py)."""
+    """Fail a test that saw a second primary, a stale leader or the loss of the last copy (tests/invariants.py)."""
     yield
     assert not broken_invariants()
 
@@ -67,7 +67,7 @@ def machine() -> Iterator[Platform]:
 
 @pytest.fixture
 def pair(machine: Platform) -> Cluster:
-    """Two members on that one, synchronous; made by the first test that takes it."""
+    """A synchronous cluster of two members on ``machine``. The first test that uses it creates it."""
     cluster = Cluster(machine.api, "acid-calm")
     if machine.api.find(cluster.path) is None:
         cluster.create(patroni=SYNCHRONOUS)
@@ -118,7 +118,7 @@ def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
 
 @pytest.fixture
 def two(lasting: Callable[..., list[Cluster]]) -> Cluster:
-    """Synchronous, on two nodes where there are two."""
+    """A shared synchronous cluster of two members, on separate nodes if possible."""
     return lasting("acid-two")[0]
 
 

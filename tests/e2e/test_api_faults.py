@@ -21,7 +21,7 @@ MANY = 50
 
 @pytest.fixture(scope="module")
 def bare(paper: LocalkubePlatform) -> Iterator[Cluster]:
-    """A cluster without members: its children are all there is."""
+    """A cluster that has children but no members."""
     cluster = Cluster(paper.api, "acid-bare").create(numberOfInstances=0)
     eventually(lambda: cluster.word == "Running", "its children are made")
     yield cluster
@@ -53,7 +53,7 @@ def selector(platform: LocalkubePlatform, cluster: Cluster) -> str:
     ],
     ids=lambda faults: "+".join(f"{one['action']}{one.get('code', '')}" for one in faults),
 )
-def test_children_come_back(paper: LocalkubePlatform, bare: Cluster, faults: list[Mapping[str, Any]]) -> None:
+def test_children_are_restored(paper: LocalkubePlatform, bare: Cluster, faults: list[Mapping[str, Any]]) -> None:
     """One child is changed and another deleted while the fault is active."""
     other = f"{paper.core}/services/{bare.name}"
     paper.clear_faults()
@@ -95,8 +95,8 @@ def test_stale_list(paper: LocalkubePlatform, bare: Cluster) -> None:
     assert late.word == "Running"
 
 
-def test_younger_history(paper: LocalkubePlatform, bare: Cluster) -> None:
-    """The API server comes back from a backup: versions start again from lower numbers, newer objects are gone."""
+def test_api_server_restored_from_a_backup(paper: LocalkubePlatform, bare: Cluster) -> None:
+    """Resource versions restart from lower numbers, and newer objects are lost."""
     path = f"{paper.core}/services/{bare.name}-repl"
     paper.localkube.stop()
     shutil.copy(paper.home / "objects.sqlite", paper.home / "backup.sqlite")
@@ -171,7 +171,7 @@ KINDS = {
 
 
 def everything(platform: LocalkubePlatform) -> Mapping[str, str]:
-    """resourceVersion of every object that an operator might write."""
+    """Return the resourceVersion of every object that an operator might write."""
     return {
         f"{plural}/{one['metadata']['name']}": one["metadata"]["resourceVersion"]
         for plural, group in KINDS.items()

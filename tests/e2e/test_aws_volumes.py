@@ -1,4 +1,4 @@
-"""Volumes of AWS follow the manifest: an operator, a cluster, and an EC2 that keeps their volumes."""
+"""AWS volumes follow the manifest. The test uses a real operator and cluster with an emulated EC2."""
 
 from __future__ import annotations
 

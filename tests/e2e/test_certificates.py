@@ -1,4 +1,4 @@
-"""A database with a certificate of a known authority: the operator recognises it, and so can clients."""
+"""The operator and clients can verify a database whose certificate has a known authority."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_a_certificate_of_a_known_authority(
 
 
 @pytest.mark.long
-def test_a_certificate_that_pgherd_makes_and_renews(
+def test_a_certificate_that_pgherd_creates_and_renews(
     shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path
 ) -> None:
     """Members and poolers serve it. A renewal needs no restart, and clients that trust the authority keep working."""

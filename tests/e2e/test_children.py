@@ -34,7 +34,7 @@ def delete(cluster: Cluster) -> None:
 
 
 def test_pooler_backup_and_volume(paper: Platform, cluster: Cluster) -> None:
-    """A prepared Secret is taken; pooler and backup job come, change and go; a volume that cannot grow is said."""
+    """A Secret is reused. Pooler and backup job are created, changed and removed. A failed resize is reported."""
     name = "foo-user.acid-children.credentials.postgresql.acid.zalan.do"
     data = {key: base64.b64encode(value).decode() for key, value in PREPARED.items()}
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "data": data}
@@ -62,7 +62,7 @@ def backup(paper: Platform) -> str:
     return f"{paper.api.root('batch/v1')}/cronjobs/logical-backup-acid-children"
 
 
-def test_environment_and_policy_that_the_configuration_asks_for(paper: Platform, cluster: Cluster) -> None:
+def test_environment_and_network_policy_from_the_configuration(paper: Platform, cluster: Cluster) -> None:
     body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "environment"}, "data": {"COLOUR": "green"}}
     paper.api.call("POST", f"{paper.core}/configmaps", body)
     paper.configure(
@@ -77,7 +77,7 @@ def test_environment_and_policy_that_the_configuration_asks_for(paper: Platform,
         eventually(lambda: "COLOUR" in environment(cluster), "the template has it")
         eventually(lambda: policies(cluster) == {cluster.name}, "the cluster has a policy")
     finally:
-        # Before the next operator, which would not know that there was something.
+        # Wait before the restart, because the next operator would not know of this object.
         delete(cluster)
         assert policies(cluster) == set()
         paper.configure(kubernetes={"pod_environment_configmap": "", "enable_network_policies": False})
@@ -111,7 +111,7 @@ def test_deletion_during_a_pass_is_not_forgotten(paper: LocalkubePlatform, clust
     eventually(lambda: cluster.word == "Running", "it is made")
     paper.fault("slow", verb="patch", resource="postgresqls.acid.zalan.do", subresource="status", seconds=3)
     try:
-        # Something that changes nothing but the generation in the status.
+        # This changes only the generation in the status.
         cluster.change(maintenanceWindows=["Mon:00:00-23:59"])
         eventually(paper.struck, "the status is being written")
         paper.api.call("DELETE", cluster.path)

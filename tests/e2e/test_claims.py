@@ -1,4 +1,4 @@
-"""Volumes that outlive their pods, or do not: as the configuration says, by Kubernetes' own StatefulSet controller."""
+"""Kubernetes' own StatefulSet controller keeps or deletes volumes as configured."""
 
 from __future__ import annotations
 

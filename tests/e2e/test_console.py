@@ -100,7 +100,7 @@ def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor,
 @pytest.mark.disruptive
 @pytest.mark.needs("nodes")
 def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visitor, two: Cluster) -> None:
-    """The page was open before; a drain begins with a cordon."""
+    """The page is already open. A drain starts with a cordon."""
     left = two.primary()
     name = two.pods()[left]["spec"]["nodeName"]
     node = f"/api/v1/nodes/{name}"
@@ -116,7 +116,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
     eventually(two.healthy, "both members are healthy")
 
 
-def test_pages_fit_a_telephone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:
+def test_pages_fit_a_phone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:
     cluster = f"/clusters/{two.api.namespace}/{two.name}"
     page = visitor.open("/", java_script_enabled=False, viewport=SMALLEST)
     below = ("", *(f"/{page}" for page in CLUSTER_PAGES))

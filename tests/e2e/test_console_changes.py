@@ -96,7 +96,7 @@ def promised(page: Page) -> list[str]:
 
 
 def done_as(cluster: Cluster, plan: list[str], entries: int) -> None:
-    """The history has one entry more, with exactly these steps that clients noticed."""
+    """Check that the history has one new entry, with exactly these client-visible steps."""
     eventually(lambda: len(cluster.history()) > entries and cluster.history()[-1].ended, "it is done")
     entry = cluster.history()[-1]
     assert sorted(step.what for step in entry.steps if step.noticeable) == sorted(plan)
@@ -125,7 +125,7 @@ def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
     return client.cuts <= 1 and client.pause <= int(announced[1])
 
 
-def test_a_form_promises_what_clients_then_notice(visitor: Visitor, shop: Cluster) -> None:
+def test_a_form_predicts_the_client_impact(visitor: Visitor, shop: Cluster) -> None:
     """Other load can only lengthen a pause, so one of a few attempts is enough.
 
     Each announcement uses the durations of the previous attempts.
@@ -210,7 +210,7 @@ def write(page: Page, label: str, text: str) -> None:
 
 
 def test_by_keyboard_alone(visitor: Visitor, shop: Cluster) -> None:
-    """Edit, plan, apply; nothing is clicked, and where one is can always be seen."""
+    """Edit, plan and apply without a click. The focus is always visible."""
     page = visitor.open(path(shop))
     tab_to(page, "Edit")
     page.keyboard.press("Enter")
@@ -328,7 +328,7 @@ def restored_rows(page: Page, shop: Cluster, name: str) -> list[datetime]:
     return rows
 
 
-def test_back_to_a_second_in_another_time_zone(visitor: Visitor, shop: Cluster) -> None:
+def test_restore_to_a_second_in_another_time_zone(visitor: Visitor, shop: Cluster) -> None:
     """The time is chosen by keyboard. The last row before it is restored, and the first one after it is not."""
     zone = "Australia/Adelaide"
     chosen = time_between_two_rows(shop)

@@ -1,4 +1,7 @@
-"""kill -9 of operator and API server (localkube is its node too), at rest and in the middle: no database notices."""
+"""Killing the operator and the API server affects no database, at rest or during a change.
+
+With localkube, the API server is also the node.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,7 @@ def running(machine: Platform, cluster: Cluster) -> Mapping[str, Any]:
     }
 
 
-@pytest.mark.long  # the next one is harder
+@pytest.mark.long  # the next test covers more
 def test_operator_and_control_plane_die_at_rest(machine: Platform, pair: Cluster) -> None:
     before, written = running(machine, pair), versions(pair)
     primary = str(before["primary"])
@@ -99,8 +102,8 @@ def test_control_plane_restarts_under_a_running_operator(machine: Platform, pair
     assert running(machine, pair) == before
 
 
-def test_both_die_in_the_middle(machine: Platform, pair: Cluster) -> None:
-    """A rolling update and a creation, each cut three times: both end as if nothing had been."""
+def test_both_die_during_a_change(machine: Platform, pair: Cluster) -> None:
+    """A rolling update and a creation are each interrupted three times, and both complete."""
     second = Cluster(machine.api, "acid-born")
     old = {pod["metadata"]["uid"] for pod in pair.pods().values()}
     leader = pair.primary()
@@ -137,7 +140,7 @@ def test_both_die_in_the_middle(machine: Platform, pair: Cluster) -> None:
 
 @pytest.mark.needs("faults")  # it counts the calls
 def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) -> None:
-    """Two at once: one works, the other waits, and leads when the first is dead and its Lease has run out."""
+    """One operator leads. The other takes over when the first is dead and its Lease has expired."""
     other = machine.another_operator("operator-2")
     first = machine.lease_holder()
     written = versions(pair)

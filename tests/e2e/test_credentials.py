@@ -14,9 +14,7 @@ from platforms import Platform, eventually
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-credentials")]
 
 
-def test_a_superuser_whose_secret_is_lost_and_one_whose_secret_is_edited(
-    shared: Platform, new_cluster: Callable[[], Cluster]
-) -> None:
+def test_the_superuser_secret_is_deleted_and_then_edited(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(numberOfInstances=2)
     cluster.wait_settled(members=2)
     secret = f"{shared.core}/secrets/postgres.{cluster.name}.credentials.postgresql.acid.zalan.do"
@@ -37,7 +35,7 @@ def test_a_superuser_whose_secret_is_lost_and_one_whose_secret_is_edited(
 
 
 @pytest.mark.long
-def test_replicas_follow_after_the_password_of_replication_changed(
+def test_replicas_stream_after_the_replication_password_changed(
     shared: Platform, new_cluster: Callable[[], Cluster]
 ) -> None:
     cluster = new_cluster().create(numberOfInstances=2)

@@ -36,7 +36,7 @@ ORDER = (
 
 
 def deletions(machine: Platform, since: str, cluster: str) -> Mapping[str, list[int]]:
-    """Versions at which children of a cluster went, by kind, read from the watches' memory."""
+    """Return the resource versions at which the cluster's children were deleted, by kind, from the watch history."""
     found: dict[str, list[int]] = {}
     for group, plural in (*ORDER, ("acid.zalan.do/v1", "postgresqls")):
         query = f"?watch=1&resourceVersion={since}&timeoutSeconds=1"
@@ -51,7 +51,7 @@ def deletions(machine: Platform, since: str, cluster: str) -> Mapping[str, list[
 
 
 def delete(machine: Platform, cluster: Cluster) -> str:
-    """Returns the version before."""
+    """Delete the cluster, and return the resource version before the deletion."""
     version = str(machine.api.get(f"{machine.core}/pods")["metadata"]["resourceVersion"])
     machine.api.call("DELETE", cluster.path)
     return version
@@ -76,7 +76,7 @@ def test_order_of_children(machine: Platform, pair: Cluster) -> None:
     assert min(went["postgresqls"]) > max(version for kind in went if kind != "postgresqls" for version in went[kind])
 
 
-def test_claims_that_stay_are_found_again(machine: Platform) -> None:
+def test_retained_claims_are_reused(machine: Platform) -> None:
     """The cluster has new Secrets, and a member without data that must not initialize a cluster of its own."""
     kept = {"enable_persistent_volume_claim_deletion": False}
     machine.configure(kubernetes={**DEFAULTS, **PROTECTED, **kept})

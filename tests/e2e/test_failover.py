@@ -1,4 +1,4 @@
-"""A primary dies, in every way: there is one again, never two, no acknowledged row is lost, the old one rejoins."""
+"""After any loss of the primary there is exactly one again, no acknowledged row is lost, and the old one rejoins."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two schedules of faults, as `make soak` carries out hundreds of them (docs/develop/soak.md)."""
+"""Two schedules of faults. `make soak` runs hundreds of them (docs/develop/soak.md)."""
 
 from __future__ import annotations
 

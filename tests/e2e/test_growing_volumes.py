@@ -1,4 +1,4 @@
-"""A cluster whose volumes grow by themselves before they are full, on volumes that have an end."""
+"""Volumes with an enforced size grow automatically before they are full."""
 
 from __future__ import annotations
 

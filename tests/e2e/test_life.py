@@ -1,4 +1,4 @@
-"""A cluster's ordinary life: made, used, scaled, changed, deleted."""
+"""A cluster's lifecycle: creation, use, scaling, changes and deletion."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def _delete(shared: Platform, cluster: Cluster) -> None:
         eventually(lambda plural=plural, group=group: not cluster.children(plural, group), f"no {plural} are left")
 
 
-def test_changes_reach_members_in_the_right_way(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_changes_restart_postgresql_or_recreate_pods(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     """A parameter restarts PostgreSQL in place; a new template recreates pods, replicas first, without losing a row.
 
     The operator's workers are idle when a change is done, and not before (spec lifecycle part 10, point 1).
@@ -106,7 +106,7 @@ def test_changes_reach_members_in_the_right_way(shared: Platform, new_cluster: C
     assert last.paused, "the write pause was measured"
 
 
-def test_children_that_people_touch_come_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+def test_edited_or_deleted_children_are_restored(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(numberOfInstances=1)
     cluster.wait_settled(members=1)
     password = cluster.password("zalando")

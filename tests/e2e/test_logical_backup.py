@@ -50,8 +50,8 @@ def log(cluster: Cluster, job: str) -> str:
 
 def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     assert isinstance(shared, LocalkubePlatform)
-    # Pods of the replicas' pooler bear the role of a replica, and are none.
-    # The CronJob that proves base backups sorts before the one that makes dumps.
+    # Pods of the replica pooler have the replica label but are not members.
+    # The CronJob that verifies base backups sorts before the one that writes dumps.
     cluster = new_cluster().create(**example("complete"), enableBackupProof=True)
     cluster.wait_settled(members=2)
     assert cluster.condition("ConfigurationValid")["reason"] == "Valid"
@@ -75,7 +75,7 @@ def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Clus
         with psycopg.connect(host=server.host, port=server.port, user="postgres", dbname="app") as session:
             assert session.execute("SELECT count(*) FROM kept").fetchone() == (1000,)
 
-    # Each database for itself, and back into the cluster that lost a table.
+    # Dump each database separately, and restore into the cluster that lost a table.
     job = start_job(cluster, f"{cluster.name}-databases", LOGICAL_BACKUP_FORMAT="databases")
     assert ended(cluster, job) == "Complete", log(cluster, job)
     with cluster.connect(database="app") as session:

@@ -18,7 +18,7 @@ from platforms import Platform
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e")]
 
 
-def test_a_person_logs_in_as_itself(shared: Platform, two: Cluster) -> None:
+def test_a_user_logs_in_with_a_personal_role(shared: Platform, two: Cluster) -> None:
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
     done = subprocess.run([*command, "login", two.name], capture_output=True, text=True, check=False, timeout=240)
     assert done.returncode == 0, done.stderr
@@ -33,7 +33,7 @@ def test_a_person_logs_in_as_itself(shared: Platform, two: Cluster) -> None:
 
 
 def test_an_application_that_reads_its_secret_late(shared: Platform, two: Cluster) -> None:
-    """The rotation is asked for right after the change that says how, and before the operator hears of that."""
+    """The rotation is requested right after its settings change, before the operator has seen them."""
     if isinstance(shared, LocalkubePlatform):
         shared.fault("delay-events", verb="watch", resource="postgresqls.acid.zalan.do", seconds=3)
     two.change(usersWithSecretRotation=["foo_user"])

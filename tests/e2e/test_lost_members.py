@@ -31,7 +31,7 @@ def test_all_members_die_and_the_replica_is_back_first(shared: Platform, two: Cl
 
 
 def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
-    """The last copy leads, and the others are made from it, on new volumes."""
+    """The last copy leads, and the other members are rebuilt from it on new volumes."""
     confirmed = {**SYNCHRONOUS, "synchronous_node_count": 2}
     cluster = new_cluster().create(numberOfInstances=3, patroni=confirmed)
     cluster.wait_settled(members=3)

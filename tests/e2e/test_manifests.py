@@ -33,7 +33,7 @@ def cluster(paper: Platform, request: pytest.FixtureRequest) -> Iterator[Cluster
 
 
 def warnings(cluster: Cluster) -> list[str]:
-    """Reason and message of the warnings told about it."""
+    """Return the reason and message of the cluster's warning events."""
     found = cluster.api.get(f"{cluster.core}/events?fieldSelector=involvedObject.name%3D{cluster.name}")["items"]
     return [f"{one['reason']}: {one['message']}" for one in found if one["type"] == "Warning"]
 

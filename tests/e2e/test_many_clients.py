@@ -1,6 +1,6 @@
-"""200 clients of a pooler, and not one of them gets an error while the database moves under them.
+"""None of a pooler's 200 clients gets an error while the primary moves.
 
-The clients are those of ``pgbench``: sessions that last, one transaction after the other, each with a write.
+The clients are ``pgbench`` sessions that stay connected and write in every transaction.
 """
 
 from __future__ import annotations
@@ -133,7 +133,7 @@ def test_no_client_notices_a_new_major_version_or_the_rollback(
         assert clients.errors() == []
 
 
-def test_clients_wait_while_data_are_exchanged(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
+def test_clients_wait_while_the_data_is_swapped(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
     """Covers an upgrade in place, a rollback to the data that a replica kept, and a new pod for the only member."""
     cluster = with_counters(new_cluster(), postgresql={"version": "17"})
     with bench(cluster, tmp_path, clients=20) as clients:

@@ -1,4 +1,4 @@
-"""Alerts and dashboards ask for series that a running operator has: one that is renamed fails here."""
+"""A running operator exports every series that the alerts and dashboards query."""
 
 from __future__ import annotations
 

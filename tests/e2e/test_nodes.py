@@ -1,6 +1,6 @@
-"""Nodes come and go: drained, without power, without a container engine, cut off. Only real nodes show these.
+"""Real nodes are drained, powered off, disconnected, or lose their container engine.
 
-The operator runs in pods here, and whichever leads is killed again and again.
+The operator runs in pods, and its leader is killed repeatedly.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ pytestmark = [
 
 NAME = "acid-nodes"
 LIFE = 20.0
-"""Seconds at most that an operator leads before it is killed."""
+"""The longest time in seconds that an operator leads before it is killed."""
 
 
 @pytest.fixture(scope="module")
@@ -82,7 +82,7 @@ def same(place: KubernetesPlatform, cluster: Cluster) -> Mapping[str, Any]:
 def test_drain_moves_the_primary_first(
     place: KubernetesPlatform, cluster: Cluster, kubectl_path: Path, tmp_path: Path
 ) -> None:
-    """The operator hands over, so that the drain, which the disruption budget had stopped, comes to its end."""
+    """The operator switches over, so that the drain continues after the disruption budget blocked it."""
     kubectl = Kubectl(kubectl_path, place.kubeconfig, tmp_path, place.api.namespace)
     primary, heir = cluster.primary(), cluster.replicas()[0]
     node, before = place.node_of(primary), timeline(cluster)

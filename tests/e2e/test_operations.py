@@ -17,7 +17,7 @@ STARTED = "SELECT pg_postmaster_start_time()::text"
 
 
 def started(cluster: Cluster) -> dict[str, str]:
-    """When each member's PostgreSQL was started."""
+    """Return the start time of each member's PostgreSQL."""
     return {name: cluster.ask(STARTED, pod["status"]["podIP"]) for name, pod in cluster.pods().items()}
 
 
@@ -32,7 +32,7 @@ def test_restart_and_rebuild(two: Cluster) -> None:
     eventually(two.healthy, "both members are healthy again")
 
 
-def test_a_failover_ends_the_time_without_a_leader(shared: Platform, two: Cluster) -> None:
+def test_a_failover_gives_a_leaderless_cluster_a_leader(shared: Platform, two: Cluster) -> None:
     """Patroni is paused, so no member takes over when the primary dies. The chosen member has every acknowledged
     row.
     """
@@ -76,7 +76,7 @@ def claims(cluster: Cluster) -> dict[str, tuple[str, str]]:
 
 
 @pytest.mark.long
-def test_clients_that_will_be_cut_off_are_named_first(shared: Platform, two: Cluster) -> None:
+def test_clients_that_will_be_disconnected_are_listed_first(shared: Platform, two: Cluster) -> None:
     where = ["--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
     command = [sys.executable, "-m", "pgherd.cli", *where, "switchover", two.name, "--dry-run"]
     with two.connect() as session:

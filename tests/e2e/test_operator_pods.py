@@ -1,4 +1,4 @@
-"""The operator in pods, from its image: killed at random, with tokens that end."""
+"""The operator in pods from its image, killed at random and with expiring tokens."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ def processes(where: Platform, pod: str) -> dict[str, dict[str, str]]:
 
 @pytest.mark.needs("nodes")
 def test_a_namespace_that_enforces_the_standard(restricted: Platform, kubectl_path: Path, tmp_path: Path) -> None:
-    """An id without a name, no capability, a read-only root: the cluster lives, fails over and heals."""
+    """The cluster runs, fails over and recovers with an unnamed user ID, no capabilities and a read-only root."""
     kubectl = Kubectl(kubectl_path, restricted.kubeconfig, tmp_path, restricted.api.namespace)
     with (
         created(restricted, "acid-restricted", patroni=SYNCHRONOUS, resources=LIMITED) as cluster,
@@ -112,7 +112,7 @@ def test_from_root_to_restricted(shared: Platform) -> None:
 
 @pytest.mark.long
 def test_a_running_cluster_becomes_restricted(shared: Platform) -> None:
-    """Everywhere, also where containers are processes of this machine: the volumes at /run and /tmp are enough."""
+    """This runs on every platform, including localkube. The volumes at /run and /tmp are enough."""
     with created(shared, "acid-tight", patroni=SYNCHRONOUS) as cluster, Writer(cluster) as writer:
         writer.progress()
         before = set(cluster.uids().values())

@@ -133,7 +133,7 @@ def partitions_come_back(archived: Platform, running: Cluster, place: str, *back
 
 
 async def half_of_a_dump(archived: Platform, running: Cluster, observe: Cluster) -> None:
-    """A dump that ends too early, and one that PostgreSQL refuses: neither leaves anything."""
+    """Check that a truncated dump and a dump that PostgreSQL refuses both leave nothing."""
     kube = await connect(archived.kubeconfig)
     try:
         session = Session(kube, archived.api.namespace)
@@ -147,7 +147,7 @@ async def half_of_a_dump(archived: Platform, running: Cluster, observe: Cluster)
 
 
 def goes_by_itself(archived: Platform, running: Cluster, observe: Cluster) -> None:
-    """The annotation on a cluster that lives deletes nothing."""
+    """Check that the clone expires, and that the same annotation does not delete an ordinary cluster."""
     soon = (datetime.now(UTC) + timedelta(seconds=2)).isoformat()
     for cluster in (running, observe):
         archived.api.merge(cluster.path, {"metadata": {"annotations": {UNTIL: soon}}})
@@ -199,7 +199,7 @@ def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> N
 
 @pytest.mark.long
 def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archived: Platform) -> None:
-    """The reason is in the status, and the archive is read where no server runs and where no pod is left."""
+    """The status has the reason. The archive is read without a running server, and then without any pod."""
     cluster = Cluster(archived.api, "acid-broken").create(numberOfInstances=1)
     cluster.wait_settled(members=1)
     eventually(

@@ -43,7 +43,7 @@ def container(cluster: Cluster) -> Any:
     return template(cluster)["spec"]["containers"][0]
 
 
-def test_configuration_counts_after_a_restart(bare: Platform, paper_cluster: Cluster) -> None:
+def test_configuration_applies_after_a_restart(bare: Platform, paper_cluster: Cluster) -> None:
     eventually(lambda: container(paper_cluster), "the StatefulSet is made")
     bare.configure(kubernetes={"custom_pod_annotations": {"colour": "green"}})
 
@@ -62,7 +62,7 @@ def test_limits(bare: Platform, paper_cluster: Cluster) -> None:
 
 
 def test_services(bare: Platform, paper_cluster: Cluster) -> None:
-    """Types follow the flags, annotations come from both sides, ignored ones stay and replace nothing."""
+    """Types follow the flags. Annotations come from the manifest and the configuration. Ignored ones are kept."""
     name = paper_cluster.name
     born = {key: one["metadata"]["uid"] for key, one in paper_cluster.children("services").items()}
     assert born.keys() == {name, f"{name}-repl"}

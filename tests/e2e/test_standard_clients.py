@@ -35,7 +35,7 @@ def kubectl(shared: Platform, kubectl_path: Path, tmp_path_factory: pytest.TempP
 
 @pytest.fixture(scope="module")
 def judged(shared: Platform, kubectl: Kubectl) -> Iterator[Cluster]:
-    """The example, made, awaited and deleted by kubectl alone."""
+    """The example cluster, created, awaited and deleted with kubectl."""
     cluster = Cluster(shared.api, NAME)
     example = yaml.safe_load(EXAMPLE.read_text())
     example["spec"]["resources"] = {"requests": {"cpu": "10m", "memory": "100Mi"}}
@@ -89,7 +89,7 @@ def test_kubectl_reaches_the_pods(judged: Cluster, kubectl: Kubectl, tmp_path: P
 
 
 def test_psql(judged: Cluster) -> None:
-    """Through both services: the replica's reads, and refuses to write."""
+    """Connect through both Services. The replica Service allows reads and refuses writes."""
     environment = {"PGPASSWORD": judged.password("zalando"), "PGUSER": "zalando", "PGDATABASE": "foo"}
     psql = [str(binaries(18) / "bin" / "psql"), "-X", "-At", "-v", "ON_ERROR_STOP=1", "-h"]
 
@@ -103,9 +103,10 @@ def test_psql(judged: Cluster) -> None:
 
 
 class Bench:
-    """pgbench with 8 clients through the master service, started again whenever it gives up.
+    """Runs pgbench with 8 clients through the master Service, and restarts it whenever it exits.
 
-    At a rate that leaves the processors to others."""
+    The rate is limited to leave CPU to other tests.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._environment = {"PGPASSWORD": cluster.password("zalando"), "PGUSER": "zalando", "PGDATABASE": "foo"}
@@ -144,7 +145,7 @@ class Bench:
 def test_pgbench_during_a_switchover(
     judged: Cluster, kubectl: Kubectl, record_property: Callable[[str, object], None]
 ) -> None:
-    """patronictl in the pod switches over under load: clients that come again soon find the new primary."""
+    """patronictl switches over under load. Clients that reconnect soon reach the new primary."""
     previous, heir = judged.primary(), judged.replicas()[0]
 
     def list_members() -> list[dict[str, str]]:

@@ -34,7 +34,7 @@ def test_a_raised_version_upgrades_the_cluster(new_cluster: Callable[[], Cluster
 
 @pytest.mark.long
 @pytest.mark.needs("faults")  # the pods of a real cluster cannot write where their programs are
-def test_the_script_of_the_reference_s_image(
+def test_the_upgrade_script_of_the_zalando_image(
     shared: Platform, new_cluster: Callable[[], Cluster], kubectl_path: Path, tmp_path: Path
 ) -> None:
     """Uses a stand-in for the script (:mod:`reference_upgrade`): one failure with its reason, then the upgrade."""

@@ -1,6 +1,6 @@
-"""Every field and option that changes an object, changed in a running cluster and taken back: each forecast ends.
+"""The forecast terminates when any field or option is changed in a running cluster and then reverted.
 
-Whether it says the right thing stands in ``test_forecast.py``, and in ``tests/e2e``, where the operator then does it.
+``test_forecast.py`` checks its content, and ``tests/e2e`` compares it with the real operator.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ HELD_BACK = {
     "standby+gs+irsa": "a standby of a host that replicates from it, not of an archive",
     "users": "its password is not known",  # two roles have one Secret
 }
-"""Variations that are not carried out as a whole, and why."""
+"""Variations that are only partly applied, with the reason."""
 POSSIBLE = sorted(VARIATIONS.keys() - HELD_BACK.keys())
 
 
@@ -65,7 +65,7 @@ def test_a_change_finishes_and_can_be_reverted(name: str) -> None:
 
 @settings(deadline=None, max_examples=50)
 @given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=5))
-def test_changes_that_follow_each_other_come_to_an_end(names: list[str]) -> None:
+def test_consecutive_changes_finish(names: list[str]) -> None:
     observed = running(names[0])
     for name in names:
         variation = VARIATIONS[name]

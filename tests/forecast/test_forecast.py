@@ -56,13 +56,13 @@ def test_a_single_member_has_no_switchover_candidate() -> None:
     assert steps([LEADER], spec=LARGE, was=SMALL) == ["1 apply StatefulSet/acid-demo", f"2 recreate Pod/{ZERO}"]
 
 
-def test_a_synchronous_cluster_hands_over_to_a_synchronous_standby() -> None:
+def test_a_synchronous_cluster_switches_over_to_a_synchronous_standby() -> None:
     synchronous = {"patroni": {"synchronous_mode": True}}
     ahead = steps([LEADER, REPLICA, SYNC], spec={**synchronous, **LARGE}, was={**synchronous, **SMALL})
     assert [step for step in ahead if "switch over" in step] == [f"4 switch over from {ZERO} to {ONE}"]
 
 
-def test_the_leadership_leaves_a_member_that_is_removed() -> None:
+def test_the_leader_switches_over_before_it_is_removed() -> None:
     assert steps([REPLICA, REPLICA, LEADER], spec={"numberOfInstances": 1}, was={}) == [
         f"1 switch over from {TWO} to {ZERO}",
         "2 apply StatefulSet/acid-demo",
@@ -141,7 +141,7 @@ def ahead_of(cluster: Cluster, **changes: Any) -> Forecast:
     return forecast(replace(cluster.observed, **changes), cluster.config, NOW)
 
 
-def test_a_cluster_that_fell_asleep_after_an_upgrade_is_not_upgraded_again_when_it_wakes() -> None:
+def test_a_cluster_that_hibernated_after_an_upgrade_is_not_upgraded_again_when_it_wakes() -> None:
     """No server can report the data's version then, and the pods started with the previous one."""
     asleep = {"numberOfInstances": 1, "hibernated": True, "postgresql": {"version": "17"}}
     awake = {"numberOfInstances": 1, "postgresql": {"version": "18"}}
@@ -155,7 +155,7 @@ def test_a_cluster_that_fell_asleep_after_an_upgrade_is_not_upgraded_again_when_
     assert again not in wakes(operation("Upgrade", to="18", status=done))
 
 
-def test_a_step_says_how_long_it_takes_and_what_stops_writes() -> None:
+def test_a_step_reports_its_duration_and_write_pause() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=LARGE, was=SMALL)
     measured = Durations({"Switchover": 1.5, "RecreatePod": 40.0})
     ahead = forecast(cluster.observed, cluster.config, NOW, measured)
@@ -189,7 +189,7 @@ def test_a_change_that_waits_for_a_window_begins_when_it_opens() -> None:
     ],
 )
 def test_a_step_says_which_member_it_waits_for(replica: One, reason: str) -> None:
-    """One of the two others is up to date and holds up the pod that is outdated."""
+    """One of the other two members is up to date and blocks the outdated pod."""
     current = replica.but(template=template(LARGE))
     ahead = ahead_of(make_cluster([LEADER, current, REPLICA], spec=LARGE, was=SMALL))
     [recreated] = [item for item in ahead.steps if item.step.describe() == f"recreate Pod/{TWO}"]
@@ -232,7 +232,7 @@ def test_a_poolers_clients_notice_that_its_pods_are_replaced() -> None:
     ]
 
 
-def test_patroni_that_does_not_answer_leaves_restarts_unforeseen() -> None:
+def test_restarts_are_not_forecast_while_patroni_is_unreachable() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=LARGE, was=SMALL, patroni="no route to host")
     ahead = forecast(cluster.observed, cluster.config, NOW)
     assert [one.step.describe() for one in ahead.steps] == ["apply StatefulSet/acid-demo"]
@@ -271,7 +271,7 @@ def test_objects_are_read_as_caches_read_them() -> None:
     assert {kind: resource_of(kind).view for kind in VIEWS} == VIEWS
 
 
-def test_a_pooler_moves_beside_postgresql_and_back() -> None:
+def test_a_pooler_becomes_a_sidecar_and_back() -> None:
     """The Service moves once all its new pods exist. The objects that it no longer uses are removed afterwards."""
     own = {"enableConnectionPooler": True}
     beside = {**own, "connectionPooler": {"sidecar": True}}

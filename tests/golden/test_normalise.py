@@ -1,4 +1,4 @@
-"""The judge itself: it must see a difference, and must not see one where the specification says there is none."""
+"""The comparison finds real differences, and ignores those that the specification calls irrelevant."""
 
 from __future__ import annotations
 

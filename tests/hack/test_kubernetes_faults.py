@@ -57,7 +57,7 @@ def process(component: str) -> str:
 
 
 def ready(found: Any) -> bool:
-    """A node or pod is, as Kubernetes has it."""
+    """True if Kubernetes reports the node or pod as ready."""
     return any(one["type"] == "Ready" and one["status"] == "True" for one in found["status"].get("conditions", ()))
 
 
@@ -77,7 +77,7 @@ def api() -> Api:
 
 @pytest.fixture
 def pod(api: Api) -> Iterator[Any]:
-    """A pod on the node: nothing but the process that holds pods' namespaces."""
+    """A pod on the node that runs only the pause process."""
     container = {"name": "pause", "image": "localhost/pause:local", "imagePullPolicy": "Never"}
     spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 0, "containers": [container]}
     made = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": POD.rpartition("/")[2]}, "spec": spec}
@@ -140,7 +140,7 @@ def test_a_node_whose_network_is_cut_keeps_running(api: Api, pod: Any) -> None:
     assert api.get(POD)["status"]["containerStatuses"] == pod["status"]["containerStatuses"]
 
 
-def test_power_ends_a_cut(pod: Any) -> None:
+def test_a_power_cycle_ends_a_network_cut(pod: Any) -> None:
     hack("node", NODE, "cut")
     hack("node", NODE, "off")
     hack("node", NODE, "on")

@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.fixture
 def scripts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """The scripts import each other by plain names, and serve one folder: for the time of a test only."""
+    """Import the scripts for one test. They import each other by bare names."""
     before = set(sys.modules)
     monkeypatch.setenv("PGHERD_KUBERNETES_HOME", str(tmp_path))
     monkeypatch.syspath_prepend(str(ROOT / "hack/kubernetes"))
@@ -40,7 +40,7 @@ def requirements() -> ModuleType:
 
 
 @pytest.mark.parametrize("image", ["operator", "postgres", "sbom"])
-def test_the_images_install_what_is_locked(image: str) -> None:
+def test_the_images_install_the_locked_versions(image: str) -> None:
     assert (ROOT / "images" / image / "requirements.txt").read_text() == requirements().text(image)
 
 
@@ -59,7 +59,7 @@ def test_no_two_nodes_share_an_address_a_control_group_or_a_folder() -> None:
 
 
 @pytest.mark.usefixtures("scripts")
-def test_the_control_plane_knows_the_way_to_every_node() -> None:
+def test_the_control_plane_has_a_route_to_every_node() -> None:
     machines, layout = importlib.import_module("machines"), importlib.import_module("layout")
     machines.configure(layout.CONTROL_PLANE)
     network = (layout.CONTROL_PLANE.folder / "network").read_text()
@@ -78,7 +78,7 @@ def test_two_homes_are_two_clusters(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("scripts")
-def test_binaries_named_by_the_environment_must_all_be_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_binaries_named_by_the_environment_must_all_exist(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     binaries = importlib.import_module("binaries")
     monkeypatch.setenv("KUBERNETES_BIN", str(tmp_path))
     for name in binaries.NAMES[1:]:

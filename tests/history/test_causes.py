@@ -35,7 +35,7 @@ def told(before: PostgresqlResource, after: PostgresqlResource) -> list[str]:
     return list(reasons(Entry(number=1, began=AT, causes=causes)))
 
 
-def test_each_field_is_named_with_both_values_and_who_wrote_it() -> None:
+def test_each_field_is_listed_with_both_values_and_its_manager() -> None:
     before = resource(1, numberOfInstances=2, users={"app": []})
     after = resource(2, numberOfInstances=3, users={"app": [], "b": ["login"]})
     assert told(before, after) == [
@@ -53,7 +53,7 @@ def test_values_that_may_be_secrets_are_neither_stored_nor_shown() -> None:
     assert "hush" not in str(told(before, resource(3, env=[{"name": "TOKEN2", "value": "hush"}])))
 
 
-def test_a_new_cluster_was_created_and_one_that_was_there_was_not() -> None:
+def test_only_a_new_cluster_is_recorded_as_created() -> None:
     new, running = resource(1), msgspec.structs.replace(resource(1), status=msgspec.Raw(b'"Running"'))
     assert [cause.origin for cause in causes_of(Ledger(), new, NOTHING, News())] == [Origin.CREATION]
     assert causes_of(Ledger(), running, NOTHING, News()) == ()

@@ -24,7 +24,7 @@ def test_fields_are_named_as_in_yaml_and_lists_of_named_things_by_name() -> None
     ]
 
 
-def test_nothing_of_a_secret_is_shown() -> None:
+def test_no_content_of_a_secret_is_shown() -> None:
     before = {"metadata": {"name": "a"}, "data": {"password": "b2xk"}}
     after = {"metadata": {"name": "a"}, "data": {"password": "bmV3", "other": "eA=="}}
     told = "\n".join(differences("Secret", before, after))

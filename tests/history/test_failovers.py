@@ -24,7 +24,7 @@ def notes(ledger: Ledger) -> list[str]:
     return [cause.note for entry in ledger.entries for cause in entry.causes if cause.origin is Origin.FAILOVER]
 
 
-def test_an_automatic_failover_is_told_once() -> None:
+def test_an_automatic_failover_is_reported_once() -> None:
     ledger = note_failovers(Ledger(), read_changes(NO_CHANGE), NOW)
     changes = read_changes(patronis((1, NOW)))
     ledger = note_failovers(ledger, changes, NOW + timedelta(seconds=9))
@@ -83,12 +83,12 @@ def test_a_failover_during_a_change_belongs_to_its_entry() -> None:
     assert [len(entry.causes) for entry in ledger.entries] == [1]
 
 
-def test_a_cluster_on_its_first_timeline_has_no_line_yet() -> None:
+def test_a_cluster_on_its_first_timeline_has_no_history_yet() -> None:
     assert timelines({"initialize": "7720247852555513884"}) == NO_CHANGE
     assert timelines({"initialize": ""}) == timelines({}) == ""
 
 
-def test_the_timeline_that_a_clone_begins_is_no_failover() -> None:
+def test_the_first_timeline_of_a_clone_is_not_a_failover() -> None:
     created = (Cause(Origin.CREATION),)
     roles = RecordedStep("create role/app", "", "CreateRole", NOW + timedelta(seconds=30))
     ledger = Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=created, steps=(roles,)),), timeline=1)

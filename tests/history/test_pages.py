@@ -21,7 +21,7 @@ def entry(number: int) -> Entry:
 
 
 @given(st.integers(0, 300), st.sampled_from([1, 40, 100, 1000]))
-def test_nothing_is_lost_but_what_is_too_old(count: int, limit: int) -> None:
+def test_only_old_entries_are_dropped(count: int, limit: int) -> None:
     """Like the operator, this writes merge patches that contain only the recent entries."""
     data: dict[str, str] = {}
     pages: dict[str, str] = {}

@@ -37,7 +37,7 @@ def told(ledger: Ledger) -> list[str]:
     ]
 
 
-def test_a_step_that_clients_notice_ends_when_the_plan_waits_no_more() -> None:
+def test_a_client_visible_step_ends_when_the_plan_no_longer_waits() -> None:
     ledger = begin(Ledger(), plan(ONE), EDIT, at(0))
     ledger = begin(
         ledger, plan(PatchDynamicConfiguration(reason="", cluster="demo", patch={}, addresses=()), WAIT), (), at(5)
@@ -65,7 +65,7 @@ def test_the_same_text_about_another_pod_is_another_step() -> None:
     assert told(ledger) == ["1 recreate Pod/demo-1: ended 30.0", "1 recreate Pod/demo-1: goes on None"]
 
 
-def test_a_new_cause_ends_what_went_on_and_does_not_claim_what_was_not_done() -> None:
+def test_a_new_cause_closes_the_open_entry_without_its_unfinished_steps() -> None:
     ledger = begin(Ledger(), plan(ONE), EDIT, at(0))
     ledger = begin(ledger, plan(ONE, ZERO), EDIT, at(3))
     assert [entry.ended is not None for entry in ledger.entries] == [True, False]
@@ -97,7 +97,7 @@ def test_a_restart_that_patroni_reports_late_belongs_to_its_change() -> None:
     assert len(ledger.entries) == 1, "a smaller value takes a second restart"
 
 
-def test_other_later_steps_are_entries_of_their_own() -> None:
+def test_other_later_steps_get_separate_entries() -> None:
     ended = rest(add_forecast(begin(Ledger(), plan(PATCH), EDIT, at(0)), [restart("demo-0").describe()]), (), at(2))
     assert len(begin(ended, plan(ONE), (), at(5)).entries) == 2, "not predicted"
     assert len(begin(ended, plan(restart("demo-0")), (), at(3600)).entries) == 2, "much later"
@@ -111,7 +111,7 @@ def test_the_first_refusal_of_a_step_stays() -> None:
     assert [step.failed for step in ledger.entries[0].steps] == ["no right"]
 
 
-def test_a_cluster_that_never_rests_does_not_grow_one_entry_without_end() -> None:
+def test_an_entry_of_a_cluster_that_never_settles_is_bounded() -> None:
     ledger = Ledger()
     for number in range(2 * LONGEST + 10):
         step = RecreatePod(reason="", namespace="default", name="demo-1", uid=str(number))
@@ -120,7 +120,7 @@ def test_a_cluster_that_never_rests_does_not_grow_one_entry_without_end() -> Non
     assert {entry.causes for entry in ledger.entries} == {EDIT}
 
 
-def test_the_next_forecast_takes_the_median_of_what_was_measured() -> None:
+def test_the_next_forecast_uses_the_median_of_the_measured_durations() -> None:
     ledger = Ledger()
     for number, seconds in enumerate((900, 10, 20, 30, 40, 50)):
         step = RecreatePod(reason="", namespace="default", name="demo-1", uid=str(number))
@@ -128,7 +128,7 @@ def test_the_next_forecast_takes_the_median_of_what_was_measured() -> None:
     assert measured(ledger.entries) == {"RecreatePod": 30}
 
 
-def test_a_member_that_is_recreated_is_not_said_to_have_taken_until_the_next_change() -> None:
+def test_a_recreated_member_is_timed_until_it_is_healthy() -> None:
     """No step is left once its pod is deleted. It becomes healthy half a minute later."""
     stored = begin(Ledger(), plan(ONE), EDIT, at(0))
     assert rested(stored, START + timedelta(seconds=1), at(30)) == stored

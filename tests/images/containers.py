@@ -45,7 +45,7 @@ def image_name(name: str) -> str:
 
 
 def missing(name: str) -> str:
-    """Why containers of this image cannot run here, with the fix; empty when they can."""
+    """Return why containers of this image cannot run here and how to fix it, or "" if they can."""
     if os.geteuid() != 0:
         return "containers need root here: run as root"
     lacking = [program for program in ("buildah", "runc") if shutil.which(program) is None]
@@ -71,7 +71,7 @@ def mounted(name: str) -> Iterator[Path]:
 
 
 def outdated(root: Path, name: str) -> str:
-    """Why the image was not built from this checkout, with the fix; empty when it was."""
+    """Return why the image is outdated and how to fix it, or "" if it was built from this checkout."""
     image = name.partition("-")[0]
     pooler = (ROOT / "src/pgherd_pooler").glob("*.py") if image == "pooler" else ()
     pairs = {file: root / "usr/lib/pgherd/pgherd_pooler" / file.name for file in pooler}
@@ -159,7 +159,7 @@ class Container:
             },
             "rlimits": [],
         }
-        # An emptyDir is a folder that all may write to, also where the image has one that they may not.
+        # An emptyDir is world-writable, even if the image has a read-only folder there.
         empty = {path: self.folder / f"empty{path.replace('/', '-')}" for path in self.temporary}
         for folder in empty.values():
             folder.mkdir(exist_ok=True)
@@ -180,7 +180,7 @@ class Container:
         return run(*self._runc, "exec", *as_user, self.name, *command)
 
     def status(self, program: str) -> dict[str, str]:
-        """``/proc/PID/status`` of the first process whose command line holds this text, as the kernel says it."""
+        """Return ``/proc/PID/status`` of the first process whose command line contains this text."""
         for pid in sorted(json.loads(run(*self._runc, "ps", "--format", "json", self.name))):
             with contextlib.suppress(OSError):
                 words = Path(f"/proc/{pid}/cmdline").read_bytes().replace(b"\0", b" ").decode()
@@ -190,7 +190,7 @@ class Container:
         raise LookupError(program)
 
     def wait(self, what: str, ready: Callable[[], object]) -> Any:
-        """The first true answer; a failing command counts as no."""
+        """Return the first true result. A failing command counts as false."""
         end = time.monotonic() + PATIENCE
         while time.monotonic() < end:
             with contextlib.suppress(subprocess.CalledProcessError, LookupError):

@@ -71,7 +71,7 @@ def for_group(volume: Path, group: int) -> None:
 
 @dataclass(frozen=True)
 class Member:
-    """A new cluster's, with the newest PostgreSQL, unless it says else."""
+    """Return the environment of a new cluster, by default with the newest PostgreSQL."""
 
     name: str = ""
     major: str = ""

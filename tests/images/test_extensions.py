@@ -59,7 +59,7 @@ def test_every_extension_that_is_offered_can_be_created(server: Container) -> No
 
 
 def refusal(container: Container, name: str, *where: str) -> str:
-    """Why the extension cannot be created; empty if it can."""
+    """Return why the extension cannot be created, or "" if it can."""
     words = [word for one in ("BEGIN", f'CREATE EXTENSION "{name}" CASCADE', "ROLLBACK") for word in ("-c", one)]
     try:
         container.exec("psql", *where, "-XAtq", "-v", "ON_ERROR_STOP=1", *words)
@@ -91,7 +91,7 @@ def test_extensions_with_only_a_library_are_loaded(server: Container, postgres_r
         assert answer == "LOAD", name
 
 
-def test_the_contracts_libraries_are_preloaded_where_they_are(server: Container, postgres_root: Path) -> None:
+def test_the_libraries_of_the_contract_are_preloaded_if_installed(server: Container, postgres_root: Path) -> None:
     major = sql(server, "SHOW server_version_num")[:2]
     lacks = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())[major]["lacks"]
     desired = ("bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user")
@@ -116,8 +116,8 @@ def as_owner(container: Container, owner: str, *statements: str) -> str:
     return container.exec("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-U", owner, "-d", owner, *words)
 
 
-def test_an_owner_creates_what_the_list_allows(server: Container, owner: str) -> None:
-    """pgextwlist: neither extension is a trusted one, and only the first is on the list."""
+def test_an_owner_can_create_whitelisted_extensions(server: Container, owner: str) -> None:
+    """Neither extension is trusted, and only the first is in the list of pgextwlist."""
     as_owner(server, owner, "CREATE EXTENSION postgres_fdw")
     assert sql(server, "SELECT rolsuper FROM pg_roles WHERE rolname = 'owner'") == "f"
     with pytest.raises(subprocess.CalledProcessError) as refused:
@@ -139,7 +139,7 @@ def test_scripts_that_run_after_an_extension(server: Container, owner: str) -> N
 
 
 def test_a_job_runs(server: Container, postgres_root: Path) -> None:
-    """Which pg_cron does by a connection from inside the server."""
+    """pg_cron runs jobs through a connection from inside the server."""
     version = sql(server, "SELECT extversion FROM pg_extension WHERE extname = 'pg_cron'")
     parts = re.match(r"(\d+)\.(\d+)", version)  # a suffix is allowed: 1.4-1
     if parts is None or tuple(map(int, parts.groups())) < (1, 5):
@@ -150,8 +150,8 @@ def test_a_job_runs(server: Container, postgres_root: Path) -> None:
     sql(server, "SELECT cron.unschedule(jobid) FROM cron.job")
 
 
-def test_documentation_and_image_say_the_same(postgres_image: str, postgres_root: Path) -> None:
-    """The table of docs/images.md: a mark where the image has it."""
+def test_the_documentation_matches_the_image(postgres_image: str, postgres_root: Path) -> None:
+    """The table in docs/images.md marks exactly the extensions that the image has."""
     held = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())
     section = (ROOT / "docs/images.md").read_text().partition("## Extensions")[2].partition("\n## ")[0]
     lines = [line for line in section.splitlines() if line.startswith("|")]

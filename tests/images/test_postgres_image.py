@@ -19,7 +19,7 @@ from instance.api_server import ApiServer
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Path:
-    """A new volume: root's, as most storage classes make it."""
+    """A new volume that root owns, as with most storage classes."""
     made = tmp_path / "volume"
     made.mkdir()
     (made / "lost+found").mkdir(mode=0o700)
@@ -27,7 +27,7 @@ def volume(tmp_path: Path) -> Path:
 
 
 def test_a_restricted_pod_with_any_user_id(api: ApiServer, postgres_root: Path, tmp_path: Path, volume: Path) -> None:
-    """No root, no capability, nothing to gain, a read-only root, and an id that no file knows."""
+    """The pod has no root, capabilities or privilege escalation. Its root is read-only, and its user ID has no name."""
     for_group(volume, 103)
     with pod(api, postgres_root, tmp_path / "pod", RESTRICTED, volume) as container:
         container.start(*ENTRYPOINT)
@@ -82,7 +82,7 @@ def test_a_pod_that_starts_as_root_hands_over_the_volume_and_drops_root(
         container.wait("patronictl shows the leader", lambda: "Leader" in container.exec("patronictl", "list"))
 
 
-def test_root_without_the_capabilities_says_what_to_do(
+def test_root_without_the_capabilities_fails_with_a_fix(
     api: ApiServer, postgres_root: Path, tmp_path: Path, volume: Path
 ) -> None:
     with pod(api, postgres_root, tmp_path / "pod", Security(user=0, group=0), volume) as container:
@@ -131,7 +131,7 @@ def test_a_second_member_follows_the_first(api: ApiServer, postgres_root: Path, 
 
 
 def test_any_major_makes_a_cluster_without_a_password_file_entry(postgres_root: Path, tmp_path: Path) -> None:
-    """initdb is the program that wants the user's name."""
+    """initdb needs the user's name."""
     script = " && ".join(
         ["python3 -c 'from pgherd_instance.main.user import ensure; ensure()'"]
         + [

@@ -58,7 +58,7 @@ def test_the_listed_components(sbom: ModuleType, tmp_path: Path) -> None:
     }
 
 
-def test_the_image_says_what_is_in_it(image: tuple[str, Path]) -> None:
+def test_the_image_lists_its_components(image: tuple[str, Path]) -> None:
     _, root = image
     listed = {unquote(one) for one in names((root / "usr/share/pgherd/sbom.cdx.json").read_text())}
     packages = run("dpkg-query", f"--admindir={root}/var/lib/dpkg", "-W", "-f", "${Package}\n").split()
@@ -73,7 +73,7 @@ def test_the_image_says_what_is_in_it(image: tuple[str, Path]) -> None:
     assert {one.partition("@")[2].partition(".")[0] for one in listed if "generic/postgresql@" in one} == majors
 
 
-def test_the_image_says_what_it_is(image: tuple[str, Path]) -> None:
+def test_the_image_has_descriptive_labels(image: tuple[str, Path]) -> None:
     described = json.loads(run("buildah", "inspect", "--type", "image", image_name(image[0])))
     labels = described["OCIv1"]["config"]["Labels"]
     desired = ("title", "description", "licenses", "vendor", "version", "revision", "base.name")

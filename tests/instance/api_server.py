@@ -1,4 +1,4 @@
-"""An API server for pods to keep their cluster's state in: localkube's, or a real kube-apiserver with its etcd."""
+"""An API server for Patroni's state: localkube, or a real kube-apiserver with etcd."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def localkube(folder: Path) -> Iterator[ApiServer]:
 
 @contextmanager
 def kube_apiserver(folder: Path) -> Iterator[ApiServer]:
-    """``folder`` is for its files and kept by the caller."""
+    """Run a real API server. Its files are in ``folder``, which the caller owns."""
     with own_kubernetes(folder) as server:
         cluster = {"server": server.url, "certificate-authority": str(folder / "certs/apiserver.crt")}
         settings = {

@@ -1,4 +1,4 @@
-"""Pods as processes: the instance runtime started as the node starts it, without a process namespace."""
+"""Runs database pods as plain processes, without a PID namespace."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = 
 
 
 def free_address() -> str:
-    """An address of 127/8 whose ports 5432 and 8008 are free."""
+    """Return an address in 127.0.0.0/8 whose ports 5432 and 8008 are free."""
     while True:
         address = "127." + ".".join(str(1 + secrets.randbelow(253)) for _ in range(3))
         with contextlib.suppress(OSError):
@@ -117,7 +117,7 @@ class Pod:
         self.process.send_signal(number)
 
     def ended(self) -> int:
-        """Wait for the main process; its exit status."""
+        """Wait for the main process, and return its exit status."""
         assert self.process is not None
         return self.process.wait(PATIENCE)
 
@@ -179,7 +179,7 @@ class Pod:
         return status.get("state") == "running" and status.get("role") == "primary"
 
     def is_streaming(self) -> bool:
-        """Patroni may take it for starting still, and compares no settings then."""
+        """True if the member streams and has finished starting. Before that, Patroni compares no settings."""
         status = self.patroni()
         return status.get("state") == "running" and status.get("replication_state") == "streaming"
 
@@ -187,8 +187,10 @@ class Pod:
         return processes.members(self.mark, [self.root])
 
     def remains(self) -> str:
-        """Each process that runs: number, state, parent, where the kernel holds it, command. The stacks of those that
-        are Python's are in the log afterwards, and they have ended."""
+        """List the running processes: PID, state, parent, wait channel and command.
+
+        Python processes are aborted, which writes their stacks to the log.
+        """
         lines = []
         for pid in sorted(self.processes()):
             with contextlib.suppress(OSError):
@@ -229,7 +231,7 @@ def reap(pids: Iterable[int]) -> bool:
 
 @dataclass(frozen=True)
 class Pods:
-    """A factory of the pods of one cluster; ``folder`` is short, so that socket paths are."""
+    """Creates the pods of one cluster. ``folder`` is short, to keep socket paths short."""
 
     api: ApiServer
     folder: Path

@@ -64,7 +64,7 @@ def source(pods: Pods, folder: Path) -> Pod:
 
 
 def archivers(pod: Pod) -> set[int]:
-    """The process ids of the pod's archiver: one, or none."""
+    """Return the PIDs of the pod's archiver. There is at most one."""
     return {pid for pid in pod.processes() if b"\0archiver\0" in Path(f"/proc/{pid}/cmdline").read_bytes()}
 
 
@@ -81,7 +81,7 @@ def test_wal_is_archived_with_the_archiver_and_without(folder: Path, source: Pod
     wait("the archiver runs again", lambda: archivers(source) - first, source)
 
 
-def test_a_backup_is_restored_to_prove_it(pods: Pods, folder: Path, source: Pod) -> None:
+def test_a_backup_is_verified_by_a_test_restore(pods: Pods, folder: Path, source: Pod) -> None:
     archive = open_archive({"WALG_FILE_PREFIX": str(folder / "spilo" / SCOPE / "wal" / str(MAJOR))})
     backup = backups(archive)[-1].name
     place = pods.make("proof-0", MAJOR, **archiving(folder), SCOPE=SCOPE)
@@ -104,7 +104,7 @@ def test_a_backup_is_restored_to_prove_it(pods: Pods, folder: Path, source: Pod)
     assert any(place.data.iterdir())
 
 
-def test_a_replica_is_made_from_the_archive(pods: Pods, folder: Path, source: Pod) -> None:
+def test_a_replica_is_built_from_the_archive(pods: Pods, folder: Path, source: Pod) -> None:
     source.sql("SELECT pg_switch_wal()")
     # One WAL segment is large relative to this database.
     replica = pods.make(f"{SCOPE}-1", MAJOR, **archiving(folder), WALE_BACKUP_THRESHOLD_PERCENTAGE="900")

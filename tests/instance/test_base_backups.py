@@ -43,7 +43,7 @@ def member(name: str, role: str, lag: object = 0, state: str = "streaming") -> d
 CLUSTER = [member("a", "leader"), member("b", "sync_standby"), member("c", "replica"), member("d", "replica")]
 
 
-def test_a_backup_is_due_when_there_is_none_since_the_last_time() -> None:
+def test_a_backup_is_due_if_none_was_taken_since_the_scheduled_time() -> None:
     now = LAST + timedelta(hours=3)
     assert decide(SINCE, None, SCHEDULE, Duty.YES, now) == Plan(False, NEXT)
     assert decide(BEFORE, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
@@ -53,7 +53,7 @@ def test_a_backup_is_due_when_there_is_none_since_the_last_time() -> None:
     assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
 
 
-def test_the_primary_waits_for_a_replica_and_then_does_it() -> None:
+def test_the_primary_waits_for_a_replica_and_then_takes_the_backup() -> None:
     soon, late = LAST + timedelta(minutes=5), LAST + timedelta(minutes=16)
     assert not decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, soon).make
     assert decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, late).make
@@ -72,13 +72,13 @@ def test_the_primary_waits_for_a_replica_and_then_does_it() -> None:
         ([], None, ""),
     ],
 )
-def test_a_replica_that_keeps_up_spares_the_primary(
+def test_an_up_to_date_replica_takes_the_backup(
     members: list[dict[str, Any]], from_replica: str | None, chosen: str
 ) -> None:
     assert choose_member(members, from_replica) == chosen
 
 
-def test_settings_that_cannot_be_used_delete_nothing_and_stop_no_backup() -> None:
+def test_unusable_settings_delete_nothing_and_stop_no_backup() -> None:
     assert settings_of({"BACKUP_NUM_TO_RETAIN": " 7 ", "BACKUP_SCHEDULE": "@daily"}) == Settings("0 0 * * *", 7)
     assert settings_of({}) == Settings(SCHEDULE, 5)
     found = settings_of({"BACKUP_NUM_TO_RETAIN": "2 weeks", "BACKUP_SCHEDULE": "at noon"})
@@ -87,7 +87,7 @@ def test_settings_that_cannot_be_used_delete_nothing_and_stop_no_backup() -> Non
     assert "BACKUP_SCHEDULE is 'at noon'" in found.problem
 
 
-def test_the_first_backup_is_the_primarys() -> None:
+def test_the_primary_takes_the_first_backup() -> None:
     turns = {name: duty_of(name, CLUSTER, None, first=True) for name in "abcd"}
     assert turns == {"a": Duty.YES, "b": Duty.NO, "c": Duty.NO, "d": Duty.NO}
     assert duty_of("a", CLUSTER, None, first=False) is Duty.FALLBACK

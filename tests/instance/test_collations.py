@@ -25,8 +25,8 @@ TRAPS = (
 )
 
 
-def test_only_what_is_out_of_order_is_rebuilt(pods: Pods) -> None:
-    """The wrong one is made as ``C`` sorts it, where capitals come first, and then said to be English."""
+def test_only_misordered_indexes_are_rebuilt(pods: Pods) -> None:
+    """The broken index is built in the ``C`` order, where capitals come first, and then labeled as English."""
     pod = pods.make("words-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
     pod.start()
     wait("it leads", pod.is_primary, pod)
@@ -37,7 +37,7 @@ def test_only_what_is_out_of_order_is_rebuilt(pods: Pods) -> None:
         "SET allow_system_table_mods = on",
         "UPDATE pg_index AS w SET indcollation = r.indcollation FROM pg_index AS r"
         " WHERE w.indexrelid = 'wrong'::regclass AND r.indexrelid = 'right_one'::regclass",
-        # A rebuild that was killed leaves one that PostgreSQL does not use, and that cannot be checked.
+        # A killed rebuild leaves an invalid index, which cannot be checked.
         'CREATE INDEX left_over ON words (word COLLATE "en-x-icu")',
         "UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'left_over'::regclass",
         OLD,

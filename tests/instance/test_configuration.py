@@ -82,7 +82,7 @@ def test_a_member_without_data_takes_the_version_of_its_cluster() -> None:
     assert patroni(A, data_version="15", cluster_version="16")["postgresql"]["bin_dir"] == "/usr/lib/postgresql/15/bin"
 
 
-def test_a_version_that_is_not_installed_is_refused_with_those_that_are() -> None:
+def test_a_missing_version_is_refused_with_the_installed_ones() -> None:
     with pytest.raises(ConfigurationError, match=r"^PGVERSION: needs PostgreSQL 13.* version: 14, 15, 16, 17, 18"):
         patroni({**A, "PGVERSION": "13"})
     with pytest.raises(ConfigurationError, match=r"pgroot/data: needs PostgreSQL 12"):
@@ -104,16 +104,14 @@ def test_missing_libraries_are_dropped_unless_the_user_asks_for_them() -> None:
     ("major", "minor", "summaries"),
     [("16", 14, None), ("17", 10, "off"), ("17", 11, "on"), ("18", 4, "off"), ("18", 5, "on"), ("19", 0, "on")],
 )
-def test_a_server_that_can_wait_forever_for_its_summaries_makes_none(
-    major: str, minor: int, summaries: str | None
-) -> None:
+def test_wal_summaries_are_off_where_they_can_block_a_promotion(major: str, minor: int, summaries: str | None) -> None:
     installed = {major: Installation(f"/usr/lib/postgresql/{major}/bin", environments.LIBRARIES, pam=True, minor=minor)}
     configured = configure(parse({**B, "PGVERSION": major}), machine(installations=installed))
     assert configured.patroni["postgresql"]["parameters"].get("summarize_wal") == summaries
     assert any(note.startswith("incremental backups are disabled") for note in configured.notes) == (summaries == "off")
 
 
-def test_another_operator_steers_patroni_where_it_is_let() -> None:
+def test_another_operator_can_control_patroni_if_allowed() -> None:
     assert "authentication" in patroni(A)["restapi"]
     assert "authentication" not in patroni({**A, "PGHERD_PATRONI_LOGIN": "false"})["restapi"]
 
@@ -170,7 +168,7 @@ def test_certificates_by_content_and_the_rest_api() -> None:
     assert dict(parse({**A, "SSL_CERTIFICATE": "C"}).tls.contents) == {}
 
 
-def test_another_store() -> None:
+def test_another_dcs() -> None:
     variables = {name: value for name, value in A.items() if name != "DCS_ENABLE_KUBERNETES_API"}
     generated = patroni({**variables, "ETCD3_HOSTS": "a:1,b:2", "ETCD3_DISCOVERY_DOMAIN": "x.y", "NAMESPACE": "n"})
     assert generated["etcd3"] == {"hosts": ["a:1", "b:2"], "discovery_srv": "x.y"}

@@ -9,7 +9,7 @@ from pgarchive.progress import say
 from pgherd_instance.data import basebackup, copy_progress
 
 
-def test_a_member_tells_how_far_a_copy_is_until_it_ends(tmp_path: Path) -> None:
+def test_a_member_reports_the_progress_of_a_copy_until_it_ends(tmp_path: Path) -> None:
     data = tmp_path / "data"
     with copy_progress.reporting(data, "restoring base_1"):
         assert copy_progress.read(data) == "restoring base_1"

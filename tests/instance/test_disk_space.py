@@ -42,7 +42,7 @@ def test_when_writes_stop(
     assert not volume.has_space_for(volume.free), "data beside the present ones never take what these need to go on"
 
 
-def test_when_it_will_be_full_is_foreseen_and_rounded() -> None:
+def test_the_time_until_the_volume_is_full_is_forecast_and_rounded() -> None:
     growth = Growth()
     for minute in range(61):
         growth.note(
@@ -74,7 +74,7 @@ def test_the_reported_disk_usage() -> None:
 
 @pytest.fixture
 def limited(pods: Pods, request: pytest.FixtureRequest) -> Iterator[Pod]:
-    """A pod that has not started, with a volume of so many MiB."""
+    """Return a pod that has not started, with a volume of this size in MiB."""
     if os.geteuid():
         pytest.skip("a volume of its own size has to be mounted: run as root")
     pod = pods.make(f"room{request.param}-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
@@ -113,7 +113,7 @@ def said(pod: Pod) -> dict[str, Any]:
 
 @pytest.mark.cluster
 @pytest.mark.parametrize("limited", [2000], indirect=True)
-def test_a_cluster_is_made_on_a_volume_that_is_nearly_full(limited: Pod) -> None:
+def test_a_cluster_is_created_on_a_nearly_full_volume(limited: Pod) -> None:
     fill(limited, 99 * MEBIBYTE)  # The reserve is 100 MiB, and a new cluster needs fewer.
     limited.start()
     wait("the member says that it reads only", lambda: said(limited).get("readOnly"), limited)

@@ -26,7 +26,7 @@ Connection = psycopg.Connection[Any]
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[tuple[Database, Connection]]:
-    """PostgreSQL 15: its ``psql`` waits forever where later ones notice that a copy broke off."""
+    """PostgreSQL 15. Its ``psql`` waits forever after an aborted COPY, unlike later versions."""
     with source(15) as original, original.database.running() as connection:
         connection.execute(f"CREATE TABLE event AS SELECT n, gen_random_uuid() AS id FROM generate_series(1, {ROWS}) n")
         yield original.database, connection

@@ -28,7 +28,7 @@ def member(address: str, role: str, replication: str = "") -> dict[str, Any]:
     return {"metadata": metadata, "status": {"podIP": address}}
 
 
-def test_a_replica_that_streams_is_read_then_the_primary() -> None:
+def test_a_streaming_replica_is_preferred_to_the_primary() -> None:
     primary, behind = member("1", "master"), member("2", "replica", "in archive recovery")
     assert sources(SCOPE, [primary, behind, member("3", "replica", "streaming")]) == ["3", "1", "2"]
     assert sources(SCOPE, [behind, primary]) == ["1", "2"]
@@ -80,14 +80,14 @@ def test_dumps_use_the_zalando_paths(given: dict[str, str], place: str) -> None:
     assert str(locate(variables({**JOB, **given}))) == place
 
 
-def test_dumps_are_protected_as_the_variables_say() -> None:
+def test_dumps_are_encrypted_as_configured() -> None:
     options = locate(variables({**JOB, "LOGICAL_BACKUP_S3_SSE": "AES256", "WALG_S3_SSE_C": "k" * 32})).options
     assert options["server_side_encryption"] == "sse-c"
     with pytest.raises(ArchiveError, match="WALG_S3_SSE_C is not a key"):
         open_store(variables({**JOB, "WALG_S3_SSE_C": "too short"}))
 
 
-def test_a_dump_without_a_place_is_refused() -> None:
+def test_a_dump_without_a_destination_is_refused() -> None:
     with pytest.raises(ConfigurationError, match="LOGICAL_BACKUP_S3_BUCKET: is not set"):
         variables({"SCOPE": "acid-a"})
     with pytest.raises(ConfigurationError, match="LOGICAL_BACKUP_PROVIDER: is swift"):

@@ -48,7 +48,7 @@ CONFIGURATION = {
 
 
 class Writer:
-    """Commits one row after another with a client of its own, and knows which of them were acknowledged."""
+    """A client that commits one row at a time and records the acknowledged ones."""
 
     def __init__(self, pod: Pod) -> None:
         self._conninfo = f"host={pod.address} user=postgres dbname=postgres connect_timeout=2"
@@ -78,7 +78,7 @@ class Writer:
 
 
 def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:
-    """Raises AssertionError with the reason when the preparation has failed."""
+    """True if the preparation is ready. Raises AssertionError with the reason if it has failed."""
     state = report(pods, pod)
     if state.get("operation") != operation:
         return False
@@ -87,7 +87,7 @@ def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:
 
 
 def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
-    """The first one leads. Both have the new version before it takes over."""
+    """Prepare the new version on both members, then switch to it. The first member is the leader."""
     first, second = made
     number = secrets.token_hex(4)
     for pod, option in ((first, "--logical"), (second, "--copy")):
@@ -97,8 +97,8 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
     assert upgrade(first, 2, "--go") == ""
 
 
-def test_data_stay_while_the_store_names_none(tmp_path: Path) -> None:
-    """A copy that is not whole has no identifier either, and must not take the place of the data."""
+def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
+    """An incomplete copy has no identifier either, and must not replace the data."""
     place = Place(tmp_path / "data", tmp_path, Role("postgres", ""))
     for folder in (place.data, place.kept("18"), place.directory):
         folder.mkdir()
@@ -217,7 +217,7 @@ def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, com
 
 
 @everything
-def test_it_gives_way_when_the_volume_fills(pods: Pods) -> None:
+def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
     """The upgrade waits for its maintenance window, and its copy takes half of the volume."""
     if os.geteuid():
         pytest.skip("a volume of its own size has to be mounted: run as root")

@@ -82,7 +82,7 @@ def test_locales() -> None:
     assert not has_locale("xx_XX.UTF-8")
 
 
-def test_paths_are_the_contracts_or_below_the_root() -> None:
+def test_paths_follow_the_contract_or_are_below_the_pod_root() -> None:
     assert str(Paths().data) == "/home/postgres/pgdata/pgroot/data"
     assert str(Paths().sockets(5432)) == "/run/postgresql"
     below = Paths(root=Path("/p"))
@@ -132,7 +132,7 @@ def test_files_of_a_pod(tmp_path: Path) -> None:
     assert (home / "postgres.yml").read_text() == "scope: other\n"
 
 
-def test_a_certificate_is_made_once(tmp_path: Path) -> None:
+def test_a_certificate_is_created_once(tmp_path: Path) -> None:
     environment = pod(tmp_path)
     key, certificate = (tmp_path / f"run/certs/server.{kind}" for kind in ("key", "crt"))
     certificate.mkdir(parents=True)
@@ -169,7 +169,7 @@ def test_passwords_from_files(tmp_path: Path) -> None:
         with_secret_files({**variables, "PGPASSWORD_STANDBY_FILE": "/nowhere"})
 
 
-def test_patroni_sees_a_white_list() -> None:
+def test_patroni_gets_only_whitelisted_variables() -> None:
     secret = {"AWS_SECRET_ACCESS_KEY": "x", "LC_ALL": "xx_XX.UTF-8", "PATH": "/bin"}
     seen = patroni_environment(parse({**A, **secret}), "/usr/lib/postgresql/18/bin")
     assert "AWS_SECRET_ACCESS_KEY" not in seen

@@ -1,4 +1,4 @@
-"""The rules by which a user's configuration is laid over the generated one, and initdb's options."""
+"""The rules for merging a user's configuration into the generated one, and initdb's options."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The passwords that the pods log in with, on real servers: set when they do not fit, left alone when they do."""
+"""The pods' passwords on real servers are set if they differ, and left alone otherwise."""
 
 from __future__ import annotations
 

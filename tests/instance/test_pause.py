@@ -11,8 +11,8 @@ from pgherd_instance.main import pause
 
 
 @pytest.mark.parametrize("value", [True, False])
-def test_the_copy_beside_the_data_forgets_it(tmp_path: Path, value: bool) -> None:
-    """The rest stays: members of a cluster whose store is empty start with the configuration that they had."""
+def test_pause_is_removed_from_the_cached_configuration(tmp_path: Path, value: bool) -> None:
+    """The other settings stay, because members use them if the DCS is empty."""
     kept = {"ttl": 30, "postgresql": {"parameters": {"max_connections": 77}}}
     file = tmp_path / pause.COPY
     file.write_text(json.dumps({**kept, "pause": value}))

@@ -188,7 +188,7 @@ def _conninfo(pod: Pod) -> str:
 
 
 def test_the_api_is_unreachable_during_a_bootstrap(pods: Pods) -> None:
-    """Patroni takes the new database for a primary that must step down, unless it is told better."""
+    """Without our patch, Patroni would demote the new primary."""
     pod = pods.make("early-0", 18)
     pod.start()
     wait("the bootstrap has begun", lambda: "trying to bootstrap a new cluster" in pod.log(), pod)
@@ -218,7 +218,7 @@ def test_nothing_is_left_when_a_process_is_killed(pods: Pods, victim: str) -> No
     status = pod.ended()
     client.wait()
     if victim == "patroni":
-        # The main process ends only when nothing is left, so nothing has to be waited for.
+        # The main process exits last, so no wait is needed.
         assert status == 128 + signal.SIGKILL
         assert pod.processes() == set()
     else:
@@ -302,7 +302,7 @@ def test_a_fault_is_one_line_without_a_traceback(pods: Pods) -> None:
 
 
 @pytest.mark.parametrize("moment", ["data_copy/global/pg_control", pytest.param("data/base/5", marks=pytest.mark.long)])
-def test_a_pod_dies_while_it_makes_the_cluster(pods: Pods, moment: str) -> None:
+def test_a_pod_dies_during_the_bootstrap(pods: Pods, moment: str) -> None:
     """``initdb`` is running or has just finished. The other members wait until that member returns.
 
     If ``initdb`` died before Patroni did, another member initializes the cluster.
@@ -328,7 +328,7 @@ def test_a_pod_dies_while_it_makes_the_cluster(pods: Pods, moment: str) -> None:
     assert leader.patroni("config")["ttl"] == DCS["ttl"]
 
 
-def test_a_pod_waits_for_the_end_of_another_one_on_its_volume(pods: Pods) -> None:
+def test_a_pod_waits_until_another_pod_releases_its_volume(pods: Pods) -> None:
     """This happens after ``kubectl delete pod --force``."""
     pod = pods.make("force-0", 18)
     pod.start()

@@ -45,7 +45,7 @@ def rows(server: Server, query: str, database: str = "postgres") -> list[tuple[o
         return cursor.fetchall() if cursor.description else []
 
 
-def test_twice_is_once_and_new_databases_inherit(server: Server) -> None:
+def test_a_second_run_changes_nothing_and_new_databases_inherit(server: Server) -> None:
     post_init.run(PEOPLE, conninfo(server))
     rows(server, "CREATE DATABASE later")
     before = [rows(server, STATE, database) for database in ("postgres", "template1", "later")]
@@ -59,7 +59,7 @@ def test_twice_is_once_and_new_databases_inherit(server: Server) -> None:
     assert rows(server, joe) == [(True, ["log_statement=all"])]
 
 
-def test_admin_is_reset_to_what_it_may(server: Server) -> None:
+def test_admin_is_reset_to_its_allowed_privileges(server: Server) -> None:
     post_init.run(PEOPLE, conninfo(server))
     rows(server, "ALTER ROLE admin SUPERUSER CREATEROLE LOGIN NOCREATEDB")
     post_init.run(PEOPLE, conninfo(server))
@@ -107,7 +107,7 @@ def test_log_tables_follow_the_rotation(server: Server) -> None:
         assert rows(server, names) == [expected]
 
 
-def test_an_extension_that_refuses_costs_only_its_own(server: Server) -> None:
+def test_a_failing_extension_affects_no_other(server: Server) -> None:
     rows(server, "DROP DATABASE IF EXISTS broken")
     rows(server, "CREATE DATABASE broken")
     drop = "DROP EXTENSION IF EXISTS pg_stat_statements CASCADE; DROP SCHEMA IF EXISTS metric_helpers CASCADE;"
@@ -118,7 +118,7 @@ def test_an_extension_that_refuses_costs_only_its_own(server: Server) -> None:
     rows(server, "DROP DATABASE broken")
 
 
-def test_a_broken_database_does_not_keep_the_others_from_theirs(server: Server) -> None:
+def test_a_broken_database_affects_no_other(server: Server) -> None:
     rows(server, "CREATE DATABASE aaa")
     spoil = "CREATE SCHEMA metric_helpers; CREATE TABLE metric_helpers.table_bloat ()"
     rows(server, f"DROP SCHEMA IF EXISTS metric_helpers CASCADE; {spoil}", "aaa")

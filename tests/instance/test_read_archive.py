@@ -10,7 +10,7 @@ import pytest
 from pgherd_instance.archive import read_archive
 
 
-def test_the_archive_with_the_newest_data_counts_and_not_the_one_with_the_newest_backup() -> None:
+def test_the_archive_with_the_newest_data_wins_over_the_one_with_the_newest_backup() -> None:
     """The archive of version 18 remains from a rolled-back upgrade."""
     taken_back = {
         "backups": [{"finished": "2026-12-23T08:30:00+00:00"}],
@@ -20,7 +20,7 @@ def test_the_archive_with_the_newest_data_counts_and_not_the_one_with_the_newest
     assert max([taken_back, serves], key=read_archive.newest) is serves
 
 
-def test_a_name_that_no_cluster_had(
+def test_an_unknown_cluster_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "spilo").mkdir()

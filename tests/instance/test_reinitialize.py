@@ -27,7 +27,7 @@ def timeline(pod: Pod) -> str:
 
 
 @pytest.mark.parametrize("parents", [pytest.param("different", marks=pytest.mark.long), "equal"])
-def test_two_promotions_that_did_not_know_of_each_other(pods: Pods, parents: str) -> None:
+def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     first, second = two_members(pods, f"twice{parents}", 18, KUBERNETES_USE_CONFIGMAPS="true")
     first.sql("CREATE TABLE rows (name text)")
     wait("the table is everywhere", lambda: second.sql("SELECT count(*) FROM rows") == "0", second)

@@ -1,7 +1,7 @@
-"""A member that died after settings went up and down comes back, although it replays all of that again.
+"""A member that died after settings were raised and lowered starts again, although it replays these changes.
 
-By itself Patroni starts it with the last values that were replayed. With two parameters that had their highest values
-at different times, each start then fails at the peak of the other one, forever.
+Unpatched Patroni starts it with the last replayed values. If two parameters peaked at different times, each start then
+fails at the peak of the other one, forever.
 """
 
 from __future__ import annotations

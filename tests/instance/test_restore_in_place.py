@@ -25,7 +25,7 @@ DEATHS = [
 
 
 def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[str, str]]:
-    """(members with a base backup, how to open their archive)."""
+    """Return members that have a base backup, and the variables of their archive."""
     variables = {**pods.archive(scope), "KUBERNETES_USE_CONFIGMAPS": "true"}
     made = [pods.make(f"{scope}-{number}", MAJOR, **variables) for number in range(members)]
     for pod in made:
@@ -67,7 +67,7 @@ def rows(pod: Pod) -> str:
     return pod.sql("SELECT count(*) FROM kept")
 
 
-def test_there_and_back(pods: Pods) -> None:
+def test_restore_and_rollback(pods: Pods) -> None:
     """The replica copies the restored data, a rollback returns the previous data, and all times stay restorable."""
     both, place = archived(pods, "past", 2)
     first, second = both
@@ -99,7 +99,7 @@ def test_there_and_back(pods: Pods) -> None:
     assert not left.exists(), "what a preparation leaves that died takes no room"
 
 
-def test_without_a_server_that_starts(pods: Pods) -> None:
+def test_restore_while_no_server_starts(pods: Pods) -> None:
     """Neither member starts. The restored data serves. Both keep their data and return to it once it is repaired."""
     both, place = archived(pods, "broken", 2)
     first, second = both
@@ -171,7 +171,7 @@ def test_death_without_a_server(pods: Pods, death: str) -> None:
 
 
 def synchronous(pods: Pods, scope: str) -> str:
-    """The synchronous replica, as Patroni's store names it."""
+    """Return the synchronous replica according to the DCS."""
     annotations = pods.api.call("GET", f"configmaps/{scope}-sync")["metadata"].get("annotations") or {}
     return str(annotations.get("sync_standby"))
 

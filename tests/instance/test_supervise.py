@@ -21,7 +21,7 @@ from pgherd_instance import supervise
 folder = Path(sys.argv[1])
 sys.exit(supervise.run(["/bin/sh", "-c", sys.argv[2]], folder / "data", [folder / "crt"]))
 """
-# Orphans as Patroni's postmaster is one: another session, another parent, deaf to TERM.
+# Like Patroni's postmaster, the orphans have another session and parent. They ignore SIGTERM.
 ORPHAN = (
     "setsid sh -c 'trap \"\" TERM; echo $$ > orphan; exec sleep 1000' & while ! test -s orphan; do sleep 0.01; done;"
 )
@@ -60,14 +60,14 @@ def is_alive(pid: int) -> bool:
 
 
 @pytest.mark.parametrize(("end", "status"), [("exit 3", 3), ("exit 0", 1), ("kill -9 $$", 137)])
-def test_an_unasked_end_takes_every_orphan_along(tmp_path: Path, end: str, status: int) -> None:
+def test_an_unexpected_exit_kills_all_orphans(tmp_path: Path, end: str, status: int) -> None:
     with supervised(tmp_path, f"{ORPHAN} {end}") as process:
         assert process.wait(PATIENCE) == status
         assert not is_alive(int(wait_for(tmp_path / "orphan")))
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGQUIT])
-def test_a_request_to_stop_reaches_patroni_as_term(tmp_path: Path, number: int) -> None:
+def test_a_stop_signal_reaches_patroni_as_sigterm(tmp_path: Path, number: int) -> None:
     script = f"trap 'echo term > told; exit 0' TERM; {ORPHAN} echo up > up; while :; do sleep 0.02; done"
     with supervised(tmp_path, script) as process:
         wait_for(tmp_path / "up")
@@ -77,7 +77,7 @@ def test_a_request_to_stop_reaches_patroni_as_term(tmp_path: Path, number: int) 
         assert not is_alive(int(wait_for(tmp_path / "orphan")))
 
 
-def test_hang_up_is_handed_on(tmp_path: Path) -> None:
+def test_sighup_is_forwarded(tmp_path: Path) -> None:
     script = "trap 'echo hup > told' HUP; echo up > up; while :; do sleep 0.02; done"
     with supervised(tmp_path, script) as process:
         wait_for(tmp_path / "up")
@@ -86,7 +86,7 @@ def test_hang_up_is_handed_on(tmp_path: Path) -> None:
         assert process.poll() is None
 
 
-def test_a_changed_certificate_asks_for_a_reload(tmp_path: Path) -> None:
+def test_a_changed_certificate_causes_a_reload(tmp_path: Path) -> None:
     script = "trap 'echo hup > told' HUP; echo up > up; while :; do sleep 0.02; done"
     (tmp_path / "crt").write_text("old")
     with supervised(tmp_path, script):
@@ -122,7 +122,7 @@ def test_a_hung_patroni_is_killed_with_all_its_children(tmp_path: Path, monkeypa
         assert not is_alive(int(wait_for(tmp_path / "orphan")))
 
 
-def test_a_supervisor_that_stood_still_with_patroni_acts_when_it_wakes(
+def test_a_supervisor_that_was_suspended_with_patroni_acts_when_it_resumes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SECONDS", "5")

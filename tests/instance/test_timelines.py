@@ -19,7 +19,7 @@ from pgherd_instance.server.connection import PATRONI_YML
 from pgherd_instance.upgrade import timelines
 
 
-def test_the_next_timeline_is_far_from_all_that_the_archive_has(tmp_path: Path) -> None:
+def test_the_next_timeline_is_far_above_those_in_the_archive(tmp_path: Path) -> None:
     archive = open_archive({"WALG_FILE_PREFIX": str(tmp_path)})
     assert timelines.newest(archive) == 0
     wal, base = tmp_path / "wal_005", tmp_path / "basebackups_005"

@@ -1,4 +1,4 @@
-"""The program that PAM asks, as ``pam_exec`` starts it. ``tests/images`` has it behind PAM and PostgreSQL."""
+"""The PAM helper, started as ``pam_exec`` does. ``tests/images`` covers it with PAM and PostgreSQL."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def login(user: str, token: str, configuration: str, authorities: Path | None) -
     return asked.returncode == 0, asked.stderr.decode()
 
 
-def test_the_token_of_an_employee_opens_the_door(provider: Provider) -> None:
+def test_the_token_of_an_employee_is_accepted(provider: Provider) -> None:
     assert login("mira", TOKEN, provider.configuration, provider.authorities) == (True, "")
 
 

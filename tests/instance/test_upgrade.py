@@ -30,7 +30,7 @@ DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]
 RETURNS = {"after:link", "before:linked"}
-"""While ``pg_upgrade`` works, and until it is known to have finished, the way leads back."""
+"""The phases that roll back, because ``pg_upgrade`` is not known to have finished."""
 FILL = (
     "CREATE EXTENSION amcheck",
     "CREATE EXTENSION pg_trgm",
@@ -46,7 +46,7 @@ FILL = (
 def cluster(
     pods: Pods, scope: str, members: int, source: int = SOURCE, target: int = TARGET, **variables: str
 ) -> list[Pod]:
-    """Members that run, with data; both versions are installed."""
+    """Return running members that have data and both versions installed."""
     variables = {"KUBERNETES_USE_CONFIGMAPS": "true", **variables}
     made = [pods.make(f"{scope}-{number}", source, **variables) for number in range(members)]
     for pod in made:
@@ -91,7 +91,7 @@ def follows(pod: Pod, major: int) -> bool:
 
 
 def is_sound(pod: Pod, major: int) -> None:
-    """True if all rows exist and each index matches its table."""
+    """Assert that all rows exist and that each index matches its table."""
     assert pod.sql("SELECT count(*), count(DISTINCT word) FROM before") == "20000|20000"
     pod.run(f"{pod.root}/usr/lib/postgresql/{major}/bin/pg_amcheck", "--all", "--heapallindexed", "-h", sockets(pod))
 
@@ -100,13 +100,13 @@ def sockets(pod: Pod) -> str:
     return pod.sql("SHOW unix_socket_directories")
 
 
-def test_statistics_that_were_carried_over_are_not_replaced_by_worse_ones() -> None:
+def test_migrated_statistics_are_not_replaced_by_worse_ones() -> None:
     """The expectations follow the pg_upgrade documentation of each version."""
     assert finish.analyze_options("17") == (("--analyze-in-stages",),)
     assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
 
 
-def test_upgrade_and_back(pods: Pods) -> None:
+def test_upgrade_and_rollback(pods: Pods) -> None:
     """One replica joins by links, and the other keeps the previous data. After writes, the store points to it again.
 
     The second upgrade finds an archive with the WAL of the first one.
@@ -134,7 +134,7 @@ def test_upgrade_and_back(pods: Pods) -> None:
 
     kept = report(pods, third, "former-data")
     assert kept["version"] == str(SOURCE)
-    # A leader that outlived the others has left a list without them, with which none of them could lead.
+    # The last running leader left a failsafe list without the other members, so none of them could lead.
     pods.api.call("PATCH", "configmaps/up-leader", {"metadata": {"annotations": {"failsafe": '{"up-0":""}'}}})
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
     pods.api.call("PATCH", "configmaps/up-config", annotations)
@@ -194,7 +194,7 @@ def test_tablespaces_and_logical_slots(pods: Pods, source: int) -> None:
 
 
 def archives(pod: Pod) -> None:
-    """WAL that the server writes now arrives in the archive."""
+    """Assert that new WAL reaches the archive."""
     # After a backup the file may be empty, and PostgreSQL does not switch an empty one.
     write = "SELECT pg_logical_emit_message(true, 'test', '')"
     written = pod.sql(write, "SELECT pg_walfile_name(pg_current_wal_lsn())", "SELECT pg_switch_wal()")
@@ -224,7 +224,7 @@ def restarted(pod: Pod, death: str) -> Mapping[str, str]:
 
 
 def survives(pod: Pod, death: str, *options: str) -> None:
-    """The pod dies as a phase begins or has begun, and starts again: one version serves, with all rows."""
+    """Kill the pod at the start of a phase and restart it. One version must serve, with all rows."""
     previous = restarted(pod, death)
     upgrade(pod, 1, *options)
     wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
@@ -253,7 +253,7 @@ def test_death(pods: Pods, death: str) -> None:
 
 
 @everything
-def test_the_others_went_on_without_the_upgraded_member(pods: Pods) -> None:
+def test_the_other_members_continue_without_the_upgraded_one(pods: Pods) -> None:
     """The operator ends the pause if the member stays down. Rows written since then are kept when it returns."""
     first, second = both = cluster(pods, "away", 2, **dying(pods.sandbox, "after:announce"))
     upgrade(first, 2)

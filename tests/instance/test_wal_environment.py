@@ -19,7 +19,7 @@ def found(archive: str = OWN, version: str = "17", **given: str) -> dict[str, An
     return dict(variables(parse({**A, **given}), archive, version))
 
 
-def test_the_operators_bucket_becomes_a_whole_prefix() -> None:
+def test_the_bucket_of_the_operator_becomes_a_complete_prefix() -> None:
     assert variables(parse(B), OWN, "17") == {
         "WALG_S3_PREFIX": "s3://acme-wal/spilo/acid-shop/5d0f7b1e-8f0a-4c57-9a51-0f8a6c1c2b3d/wal/17",
         "WALG_S3_SSE": "AES256",
@@ -103,7 +103,7 @@ def test_each_store_has_its_prefix(given: dict[str, str], name: str, value: str)
     assert {key: text for key, text in result.items() if key.endswith("_PREFIX")} == {name: value}
 
 
-def test_an_endpoint_of_ones_own() -> None:
+def test_a_custom_endpoint() -> None:
     result = found(WAL_S3_BUCKET="b", AWS_ENDPOINT="https://minio:9000")
     assert result["AWS_S3_FORCE_PATH_STYLE"] == "true"
     assert result["WALE_S3_ENDPOINT"] == "https+path://minio:9000"
@@ -116,7 +116,7 @@ def test_an_endpoint_of_ones_own() -> None:
     )
 
 
-def test_the_schedule_reaches_the_program_that_keeps_it() -> None:
+def test_the_schedule_reaches_the_backup_program() -> None:
     assert found(WAL_GS_BUCKET="b", BACKUP_SCHEDULE="30 */6 * * *")["BACKUP_SCHEDULE"] == "30 */6 * * *"
 
 
@@ -151,7 +151,7 @@ def test_the_directory_holds_exactly_the_variables_and_is_private(tmp_path: Path
     assert directory(parse(B), CLONE) == Path("/run/etc/wal-e.d/env-clone-acid-shop-old")
 
 
-def test_a_key_of_several_lines_arrives_whole(tmp_path: Path) -> None:
+def test_a_multi_line_key_arrives_complete(tmp_path: Path) -> None:
     """Readers of the directory use only the first line of each file."""
     key = "-----BEGIN PGP PRIVATE KEY BLOCK-----\n\nlQPG\n-----END PGP PRIVATE KEY BLOCK-----"
     write(tmp_path, {"WALG_PGP_KEY": f"{key}\n"})

@@ -29,7 +29,7 @@ class Promoted:
         return next(self._rows, [])
 
 
-def test_a_summarizer_that_reads_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_summarizer_that_makes_progress_is_awaited(monkeypatch: pytest.MonkeyPatch) -> None:
     restarts: list[object] = []
     monkeypatch.setattr(wal_summaries.Summaries, "finish_promotion", lambda _, server: restarts.append(server))
     monkeypatch.setattr(wal_summaries, "NORMAL", 0.1)

@@ -33,7 +33,7 @@ def device(monkeypatch: pytest.MonkeyPatch) -> Supervisor:
     return device
 
 
-def test_the_time_runs_from_before_the_renewal(device: Supervisor) -> None:
+def test_the_deadline_counts_from_before_the_renewal(device: Supervisor) -> None:
     deadline = device._deadline
     watchdog = Watchdog(SETTINGS)
     assert deadline.get() == NEVER
@@ -72,7 +72,7 @@ def test_a_primary_that_steps_down_has_no_deadline(device: Supervisor) -> None:
 
 @dataclass
 class Writer:
-    """Writes into one member as long as it lasts; ``accepted`` has begin and end of each commit."""
+    """Writes to one member until it fails. ``accepted`` has the start and end of each commit."""
 
     pod: Pod
     accepted: list[tuple[float, float]] = field(default_factory=list)

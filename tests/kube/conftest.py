@@ -1,6 +1,6 @@
-"""The servers that the tests of ``pgherd.kube`` run against: localkube with its faults, and a real kube-apiserver.
+"""API servers for the tests of ``pgherd.kube``: localkube with its faults, and a real kube-apiserver.
 
-``server`` is both, one after the other; ``local`` is localkube alone, for tests that need faults.
+``server`` runs a test on both. ``local`` is only localkube, for tests that need faults.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ async def new_namespace(kube: Kube) -> str:
 
 
 async def serve_postgresqls(kube: Kube) -> None:
-    """Register the custom resource, any content allowed: these tests are about the client, not about the schema."""
+    """Register the CRD without a schema, because these tests cover the client."""
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     manifest = {
         "apiVersion": CUSTOM_RESOURCE_DEFINITIONS.api_version,

@@ -22,7 +22,7 @@ FASTER = VolumeSpec(5, iops=4000)
 
 @dataclass
 class Aws:
-    """Answers as EC2 does (ModifyVolume: one change after another, and four in 24 hours)."""
+    """Emulates EC2's ModifyVolume: one change at a time, and four in 24 hours."""
 
     volume: EbsVolume
     allowed: int = 4
@@ -48,7 +48,7 @@ class Aws:
     ],
     ids=["at rest", "optimizes the last change", "as wanted already", "too many changes"],
 )
-async def test_a_volume_takes_one_change_after_another(local_kube: Kube, aws: Aws, asked: int, mark: str) -> None:
+async def test_a_volume_takes_one_change_at_a_time(local_kube: Kube, aws: Aws, asked: int, mark: str) -> None:
     kube, namespace = local_kube, await new_namespace(local_kube)
     source: dict[str, Any] = {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "vol-0a"}}
     volume = {"capacity": {"storage": "5Gi"}, "accessModes": ["ReadWriteOnce"], **source}

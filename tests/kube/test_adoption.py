@@ -113,11 +113,11 @@ def test_entries_are_merged_into_one_and_status_is_left_alone() -> None:
 
 
 @pytest.mark.parametrize("entries", [[], [entry("pgherd", "Apply", {}), entry("kubectl", "Update", {})]])
-def test_nothing_to_take_over(entries: list[dict[str, Any]]) -> None:
+def test_nothing_to_adopt(entries: list[dict[str, Any]]) -> None:
     assert taken_over(entries, THEM, frozenset({"f:spec"})) is None
 
 
-def test_only_the_parts_of_the_manifest_are_taken() -> None:
+def test_only_the_fields_of_the_manifest_are_adopted() -> None:
     """The password of a Secret stays in place when its labels become ours."""
     theirs = entry("postgres-operator", "Update", {"f:metadata": {"f:labels": {}}, "f:data": {"f:password": {}}})
     assert taken_over([theirs], THEM, frozenset({"f:metadata"})) == [

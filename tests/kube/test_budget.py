@@ -1,4 +1,4 @@
-"""The request budget, on a clock that costs nothing."""
+"""The request budget, on a simulated clock."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ async def test_a_pause_stops_all_requests_but_not_forever() -> None:
     assert loop.time() - begin <= 61
 
 
-def test_nonsense_is_refused() -> None:
+def test_invalid_limits_are_refused() -> None:
     with pytest.raises(ValueError):
         Budget(rate=0)
     with pytest.raises(ValueError):

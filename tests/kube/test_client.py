@@ -19,7 +19,7 @@ from pgherd.kube.fence import Fence
 from pgherd.kube.resources import CONFIG_MAPS, NODES, POSTGRESQLS, SECRETS, STATEFUL_SETS, resource_of
 
 
-async def test_apply_makes_changes_and_removes_obsolete_fields(kube: Kube) -> None:
+async def test_apply_creates_changes_and_removes_obsolete_fields(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     made = await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1", b="2"))
     assert made.data == {"a": "1", "b": "2"}
@@ -38,7 +38,7 @@ async def test_applying_the_same_again_changes_nothing(kube: Kube) -> None:
     assert (again.spec.replicas, again.spec.service_name) == (2, "c")
 
 
-async def test_an_apply_of_what_must_be_absent_makes_it_or_touches_nothing(kube: Kube) -> None:
+async def test_an_apply_that_requires_absence_creates_the_object_or_changes_nothing(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1"), absent=True)
     with pytest.raises(Conflict):
@@ -88,7 +88,7 @@ async def test_secrets_are_sent_and_read_but_never_shown(kube: Kube) -> None:
     assert "Z2Vow6RpbQ" not in repr(made)
 
 
-async def test_a_patch_with_a_version_refuses_to_meet_another_one(kube: Kube) -> None:
+async def test_a_patch_with_a_version_fails_on_another_version(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     seen = await kube.apply(CONFIG_MAPS, config_map("m", namespace, a="1"))
     ref = CONFIG_MAPS.at(namespace, "m")
@@ -129,7 +129,7 @@ async def test_status_is_written_by_its_subresource_only(kube: Kube) -> None:
     assert read.metadata.generation == made.metadata.generation
 
 
-async def test_delete_meets_only_the_object_that_was_seen(kube: Kube) -> None:
+async def test_delete_affects_only_the_observed_object(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     ref = CONFIG_MAPS.at(namespace, "m")
     first = await kube.apply(CONFIG_MAPS, config_map("m", namespace))
@@ -227,7 +227,7 @@ async def test_a_closed_fence_stops_every_write_and_no_read(kube: Kube) -> None:
     assert await fenced.find(CONFIG_MAPS.at(namespace, "n")) is None
 
 
-async def test_a_write_that_waits_for_the_budget_asks_the_fence_when_it_is_sent(local_kube: Kube) -> None:
+async def test_a_write_that_waits_for_the_budget_checks_the_fence_when_it_is_sent(local_kube: Kube) -> None:
     """This happens after a process was suspended. Another operator may lead by then."""
     fence = Fence()
     fence.open_until(asyncio.get_running_loop().time() + 0.1)

@@ -65,8 +65,8 @@ async def test_retry_after_applies_to_all_callers(local: Server, local_kube: Kub
     assert loop.time() - start > 0.9
 
 
-def test_a_server_that_asks_for_a_day_gets_a_minute() -> None:
-    """Informers and clusters wait for as long; a proxy's clock may be wrong, too."""
+def test_retry_after_is_capped_at_a_minute() -> None:
+    """Informers and clusters wait that long too, and a proxy's clock may be wrong."""
     in_a_day = format_datetime(datetime.now(UTC) + timedelta(days=1), usegmt=True)
     for asked in ("86400", in_a_day):
         assert refusal("list pods", 503, b"maintenance", {"Retry-After": asked}).retry_after == 60

@@ -145,7 +145,7 @@ async def test_in_a_pod_without_its_account(tmp_path: Path, monkeypatch: pytest.
         await connect()
 
 
-async def test_proxies_of_the_environment_are_used_unless_excepted(
+async def test_proxy_variables_are_used_except_for_no_proxy(
     local: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     content = document(local)

@@ -1,4 +1,4 @@
-"""Events on the resource: told once with a count, never in the way."""
+"""Events on the resource are merged with a count and never block the caller."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ async def events(kube: Kube, namespace: str) -> list[Event]:
     return await kube.list(EVENTS, Selection(namespace, fields="involvedObject.name=c"))
 
 
-async def test_an_event_carries_what_the_reference_says(kube: Kube) -> None:
+async def test_an_event_has_the_same_fields_as_with_the_zalando_operator(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     recorder = Recorder(kube, "pgherd-1")
     recorder.record(cluster(namespace), WARNING, "Major Version Upgrade", "user-id probe failed")
@@ -38,7 +38,7 @@ async def test_an_event_carries_what_the_reference_says(kube: Kube) -> None:
     assert whole["reportingInstance"] == "pgherd-1"
 
 
-async def test_equal_events_become_one_with_a_count_also_over_a_restart(kube: Kube) -> None:
+async def test_equal_events_are_merged_with_a_count_even_after_a_restart(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     first = Recorder(kube)
     for _ in range(3):
@@ -72,7 +72,7 @@ async def test_new_messages_of_one_pass_are_one_event(kube: Kube) -> None:
     }
 
 
-async def test_an_event_that_has_expired_is_made_again(kube: Kube) -> None:
+async def test_an_expired_event_is_created_again(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     recorder = Recorder(kube)
     recorder.record(cluster(namespace), NORMAL, "Create", "begins")
@@ -125,7 +125,7 @@ async def test_one_object_cannot_flood() -> None:
     assert written[-1] == "a minute later"
 
 
-async def test_long_messages_are_cut_to_what_the_server_takes(kube: Kube) -> None:
+async def test_long_messages_are_truncated_to_the_server_limit(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     recorder = Recorder(kube)
     recorder.record(cluster(namespace), WARNING, "Sync", "x" * 5000)

@@ -41,7 +41,7 @@ asyncio.run(main())
 
 @dataclass
 class Candidate:
-    """An election whose work only notes that it runs."""
+    """An election whose work only records that it runs."""
 
     election: Election
     leads: bool = False
@@ -72,11 +72,11 @@ async def holder(kube: Kube, namespace: str) -> str | None:
 
 
 async def renewal(kube: Kube, namespace: str) -> str:
-    """Another one after each write of the leader."""
+    """Return a value that changes with each write of the leader."""
     return (await kube.get(LEASES.at(namespace, "pgherd"))).metadata.resource_version
 
 
-async def test_one_of_two_leads_and_gives_the_lease_back_at_its_end(kube: Kube) -> None:
+async def test_one_of_two_leads_and_releases_the_lease_when_it_stops(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one", **PATIENT)
     await until(lambda: one.leads)
@@ -101,9 +101,7 @@ async def test_one_of_two_leads_and_gives_the_lease_back_at_its_end(kube: Kube) 
     assert await holder(kube, namespace) in ("", None)
 
 
-async def test_a_killed_leader_is_replaced_after_its_lease_has_run_out_and_not_before(
-    server: Server, kube: Kube
-) -> None:
+async def test_a_killed_leader_is_replaced_only_after_its_lease_expires(server: Server, kube: Kube) -> None:
     namespace = await new_namespace(kube)
     program = (sys.executable, "-c", PROCESS, str(server.kubeconfig), namespace)
     one = await asyncio.create_subprocess_exec(*program, stdout=subprocess.PIPE)
@@ -116,7 +114,7 @@ async def test_a_killed_leader_is_replaced_after_its_lease_has_run_out_and_not_b
     start = loop.time()
     await one.wait()
     await until(lambda: two.leads)
-    # The last renewal was sent within the renew deadline before the kill: else it would not have led.
+    # The last renewal was within the renew deadline before the kill. Otherwise it would not have led.
     assert loop.time() - start > SHORT["duration"] - SHORT["renew"]
     await two.stop()
 
@@ -132,7 +130,7 @@ async def test_only_one_of_many_takes_a_free_lease(kube: Kube) -> None:
 
 
 async def test_a_candidate_that_is_stopped_before_it_knows_that_it_leads(local: Server, local_kube: Kube) -> None:
-    """The Lease was made, the answer was lost, and then came the end."""
+    """The Lease was created, the response was lost, and then the candidate was stopped."""
     namespace = await new_namespace(local_kube)
     local.faults.add("cut-after", verb="create", resource="leases.*")
     one = candidate(local_kube, namespace, "one", retry=1.0)
@@ -159,7 +157,7 @@ async def test_without_permission_for_leases_the_record_is_stored_elsewhere(loca
     await two.stop()
 
 
-async def test_a_server_that_starts_moves_no_candidate_to_another_record(local: Server, local_kube: Kube) -> None:
+async def test_a_starting_server_does_not_move_candidates_to_another_record(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.*", code=403, times=MAX_REFUSALS - 1)
     one = candidate(local_kube, namespace, "one")
@@ -188,7 +186,7 @@ async def test_a_server_that_refuses_everything_for_a_while_makes_no_second_lead
     await two.stop()
 
 
-async def test_work_that_ends_or_fails_gives_the_lease_back(kube: Kube) -> None:
+async def test_work_that_ends_or_fails_releases_the_lease(kube: Kube) -> None:
     namespace = await new_namespace(kube)
 
     async def fails() -> None:
@@ -252,7 +250,7 @@ async def test_renewals_that_fail_until_the_deadline_end_the_work_in_time(
     assert ended_by - start <= SHORT["renew"]
 
 
-async def test_a_renewal_whose_answer_is_lost_is_no_loss(local: Server, local_kube: Kube) -> None:
+async def test_a_renewal_whose_response_is_lost_keeps_the_lease(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     one = candidate(local_kube, namespace, "one")
     await until(lambda: one.leads)
@@ -330,7 +328,7 @@ async def test_a_fence_holds_until_its_deadline_and_never_reopens_after_closing(
 
 
 @pytest.mark.parametrize("times", [{"renew": 15.0}, {"renew": 16.0}, {"retry": 9.0}, {"retry": 0.0}, {"duration": 5.0}])
-def test_times_that_allow_two_leaders_are_refused(times: dict[str, float]) -> None:
+def test_timings_that_allow_two_leaders_are_refused(times: dict[str, float]) -> None:
     with pytest.raises(ValueError):
         LeaseSettings("default", **times)  # type: ignore[arg-type]
 

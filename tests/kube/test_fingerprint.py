@@ -150,7 +150,7 @@ def test_learned_ownership_only_saves_work() -> None:
     assert not fingerprint.is_current(annotations, answered, service("c", "default", type="NodePort"), learned)
 
 
-def test_learning_what_the_types_say_anyway_costs_no_memory() -> None:
+def test_learning_known_list_types_costs_no_memory() -> None:
     learned: dict[fingerprint.Learned, None] = {}
     manifest = service("c", "default")
     fingerprint.learn(learned, fingerprint.ownership(fingerprint.stamped(manifest)), manifest)
@@ -178,7 +178,7 @@ def test_values_of_secrets_are_compared_as_such() -> None:
     assert not fingerprint.same_data({}, secret(password="b25l"))
 
 
-def test_the_shipped_list_types_are_what_the_script_writes(tmp_path: Path) -> None:
+def test_the_shipped_list_types_are_up_to_date(tmp_path: Path) -> None:
     root = Path(__file__).parents[2]
     spec = importlib.util.spec_from_file_location("hack_list_types", root / "hack/list_types.py")
     assert spec

@@ -1,4 +1,4 @@
-"""Resizing a real file system: a file of this machine, mounted as a disk."""
+"""Resizing a real file system on a loop device."""
 
 from __future__ import annotations
 
@@ -44,6 +44,6 @@ def test_a_file_system_grows_to_the_size_of_its_volume(tmp_path: Path) -> None:
     assert int(done.stdout.split()[-1]) > 50, done.stderr
 
 
-def test_another_kind_is_named(tmp_path: Path) -> None:
+def test_an_unsupported_file_system_is_reported(tmp_path: Path) -> None:
     done = run(IN_MEMORY, tmp_path)
     assert (done.returncode, done.stderr) == (1, "a file system of the kind tmpfs is not grown by resize2fs\n")

@@ -1,4 +1,4 @@
-"""The record of a cluster on a server that knows how large a ConfigMap may be."""
+"""A cluster's history on a server that limits the size of ConfigMaps."""
 
 from __future__ import annotations
 

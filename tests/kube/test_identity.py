@@ -46,7 +46,7 @@ async def annotations(kube: Kube, namespace: str) -> dict[str, str]:
     return (await kube.get(PODS.at(namespace, "a"))).metadata.annotations
 
 
-async def test_a_mark_reaches_only_the_pod_that_was_seen(kube: Kube) -> None:
+async def test_a_mark_reaches_only_the_observed_pod(kube: Kube) -> None:
     namespace, uid = await pod(kube)
     with pytest.raises(Conflict):
         await patch_object(kube, marking(namespace, PREVIOUS))
@@ -65,7 +65,7 @@ async def test_a_pod_that_is_gone_needs_no_mark(kube: Kube) -> None:
     await patch_object(kube, marking(await new_namespace(kube), PREVIOUS))
 
 
-async def test_an_adoption_marks_only_the_pods_that_were_seen(kube: Kube) -> None:
+async def test_an_adoption_marks_only_the_observed_pods(kube: Kube) -> None:
     namespace, uid = await pod(kube)
     step = Adopt(
         reason="a test", cluster="a", namespace=namespace, adoptions=(), pods=(("a", PREVIOUS),), digest="of another"
@@ -77,7 +77,7 @@ async def test_an_adoption_marks_only_the_pods_that_were_seen(kube: Kube) -> Non
     assert (await annotations(kube, namespace))["pgherd.io/template"] == "of another"
 
 
-async def test_a_deletion_reaches_only_what_was_seen(kube: Kube) -> None:
+async def test_a_deletion_affects_only_the_observed_object(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": namespace}}
     made = await kube.create(CONFIG_MAPS, manifest)
@@ -88,7 +88,7 @@ async def test_a_deletion_reaches_only_what_was_seen(kube: Kube) -> None:
     assert await kube.find(CONFIG_MAPS.at(namespace, "a")) is None
 
 
-async def test_a_secret_elsewhere_belongs_to_the_cluster_that_was_first(kube: Kube) -> None:
+async def test_a_secret_in_another_namespace_belongs_to_the_first_cluster(kube: Kube) -> None:
     """Two clusters of one name, in two namespaces, want the same Secret in a third."""
     namespace = await new_namespace(kube)
 

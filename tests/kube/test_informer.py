@@ -35,7 +35,7 @@ def remembering(kube: Kube, caches: Caches) -> Kube:
     return kube.fenced(fence, caches)
 
 
-async def test_everything_that_happens_is_seen(kube: Kube) -> None:
+async def test_all_changes_are_seen(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     await kube.apply(CONFIG_MAPS, config_map("before", namespace))
     async with following(kube, namespace, "cluster-name") as follow:
@@ -68,7 +68,7 @@ async def test_an_object_that_leaves_the_selection_leaves_the_cache_and_wakes_bo
         await until(lambda: len(follow.store) == 0)
 
 
-async def test_an_ordinary_end_of_the_stream_does_not_start_from_nothing(kube: Kube) -> None:
+async def test_a_normal_end_of_the_stream_causes_no_new_list(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     short = replace(BRISK, watch=1.5)
     async with following(kube, namespace, timing=short) as follow:
@@ -78,14 +78,14 @@ async def test_an_ordinary_end_of_the_stream_does_not_start_from_nothing(kube: K
         assert follow.informer.lists == 1
 
 
-async def test_the_hourly_list_is_made(kube: Kube) -> None:
+async def test_objects_are_listed_again_every_hour(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     async with following(kube, namespace, timing=replace(BRISK, relist=1.0)) as follow:
         await until(lambda: follow.informer.lists >= 3)
         assert await shows_the_truth(kube, follow)
 
 
-async def test_nothing_is_asked_while_nothing_happens(kube: Kube) -> None:
+async def test_no_request_is_sent_while_nothing_happens(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     await serve_postgresqls(kube)
     scope = Scope(namespaces=(namespace,))
@@ -97,7 +97,9 @@ async def test_nothing_is_asked_while_nothing_happens(kube: Kube) -> None:
         assert kube.connection.counts == before
 
 
-async def test_heartbeats_are_read_together_and_news_are_not_lost(kube: Kube, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_heartbeats_are_read_in_batches_and_changes_are_not_lost(
+    kube: Kube, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Patroni renews its leader object all the time: this triggers nothing, and events are read in batches."""
     namespace = await new_namespace(kube)
     pause = 0.5
@@ -166,7 +168,7 @@ async def test_an_own_status_triggers_nothing_and_any_other_change_does(kube: Ku
             await writing.patch(ref, {"status": {"PostgresClusterStatus": f"Running {number}"}}, subresource="status")
             await writing.patch(ref, {"spec": {"teamId": f"team-{number}"}})
             assert f"team-{number}".encode() in bytes(changes[-1].new.spec)  # type: ignore[union-attr]
-            # An event may overtake the answer to the write that caused it; then it wakes, and rightly.
+            # An event may overtake the response to its write. It then triggers a pass, which is correct.
             if len(changes) == seen + 1:
                 return
         pytest.fail("every status triggered a reconcile, although it was in the cache already")
@@ -185,7 +187,7 @@ async def test_several_namespaces_but_no_other(kube: Kube) -> None:
         await until(lambda: caches.store(CONFIG_MAPS).keys() == {Key(desired[1], "m")})
 
 
-async def test_an_own_write_is_known_at_once_and_an_older_state_never_after(kube: Kube) -> None:
+async def test_an_own_write_is_visible_at_once_and_never_reverted(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     async with caches_of(kube, Scope((namespace,), (CONFIG_MAPS, PODS))) as (caches, changes):
         writing, ref = remembering(kube, caches), CONFIG_MAPS.at(namespace, "m")
@@ -219,7 +221,7 @@ async def test_a_late_response_does_not_restore_a_deleted_object(kube: Kube) -> 
         assert caches.get(CONFIG_MAPS, namespace, "m") is None
 
 
-async def test_an_answer_about_what_no_event_tells_of_is_not_kept(kube: Kube) -> None:
+async def test_a_response_about_an_unwatched_object_is_not_cached(kube: Kube) -> None:
     namespace, elsewhere = await new_namespace(kube), await new_namespace(kube)
     scope = Scope((namespace,), (SECRETS,), children_label="cluster-name")
     async with caches_of(kube, scope) as (caches, _):

@@ -92,7 +92,7 @@ async def test_a_deletion_during_a_failing_list_is_seen(local: Server, local_kub
 
 
 @pytest.mark.parametrize(("code", "times"), [(500, 4), (503, 4), (403, 2)])
-async def test_refused_lists_are_asked_again(
+async def test_refused_lists_are_retried(
     local: Server, local_kube: Kube, namespace: str, code: int, times: int
 ) -> None:
     await write(local_kube, namespace, "a")
@@ -113,9 +113,7 @@ async def test_a_watch_resumes_after_an_error_inside_the_stream(
         assert follow.informer.lists == 1
 
 
-async def test_an_error_inside_the_stream_that_stays_leads_to_a_list(
-    local: Server, local_kube: Kube, namespace: str
-) -> None:
+async def test_a_persistent_error_in_the_stream_causes_a_list(local: Server, local_kube: Kube, namespace: str) -> None:
     local.faults.add("cut-watch", resource=RESOURCE, code=500, times=3)
     async with following(local_kube, namespace) as follow:
         await until(lambda: follow.informer.lists == 2)
@@ -123,7 +121,7 @@ async def test_an_error_inside_the_stream_that_stays_leads_to_a_list(
         await until(lambda: follow.names == {"a"})
 
 
-async def test_too_many_requests_are_answered_with_patience(local: Server, local_kube: Kube, namespace: str) -> None:
+async def test_too_many_requests_cause_a_backoff(local: Server, local_kube: Kube, namespace: str) -> None:
     await write(local_kube, namespace, "a")
     local.faults.add("status", verb="list", resource=RESOURCE, code=429, retry_after=1)
     start = asyncio.get_running_loop().time()
@@ -167,8 +165,10 @@ async def test_a_stale_list_undoes_nothing(local: Server, local_kube: Kube, name
         assert await shows_the_truth(local_kube, follow)
 
 
-async def test_a_server_with_a_younger_history_is_believed(local: Server, local_kube: Kube, namespace: str) -> None:
-    """As after etcd was restored: the resource versions start again lower, and the watch would wait forever."""
+async def test_a_server_that_was_restored_from_a_backup_is_followed(
+    local: Server, local_kube: Kube, namespace: str
+) -> None:
+    """After etcd is restored, resource versions restart lower, and the watch would wait forever."""
     assert local.cluster is not None
     kept = await local_kube.apply(CONFIG_MAPS, config_map("kept", namespace, a="old"))
     async with following(local_kube, namespace) as follow:
@@ -186,7 +186,7 @@ async def test_a_server_with_a_younger_history_is_believed(local: Server, local_
 
 
 @pytest.mark.parametrize("writes", [0, 1, 3, 8])
-async def test_a_younger_history_that_overtakes_is_seen_too(
+async def test_a_restored_server_that_overtakes_our_version_is_noticed(
     local: Server, local_kube: Kube, namespace: str, writes: int
 ) -> None:
     """The restored server passes the last seen version before it is listed, so no version is lower than ours."""
@@ -235,7 +235,7 @@ async def test_a_server_that_is_unreachable_for_long_is_found_again(
 
 @pytest.mark.parametrize("seed", range(3))
 async def test_the_cache_converges_after_any_faults(local: Server, local_kube: Kube, namespace: str, seed: int) -> None:
-    """Random writes under random faults; once they end, the cache equals the server and every change was told."""
+    """Random writes under random faults. Afterwards the cache equals the server, and every change was reported."""
     draw = random.Random(seed)
     writer = await local.connect()
     async with following(local_kube, namespace, timing=replace(BRISK, idle=0.5)) as follow:
@@ -288,10 +288,10 @@ def break_something(local: Server, draw: random.Random) -> None:
         local.faults.add("status", verb="watch", resource=RESOURCE, code=draw.choice((410, 503)))
 
 
-async def test_silence_alone_is_no_news(
+async def test_an_idle_watch_is_not_reported_as_broken(
     local: Server, local_kube: Kube, namespace: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A server that sends no bookmarks: the watch restarts, and the log does not speak of a broken network."""
+    """The server sends no bookmarks. The watch restarts, and no network problem is logged."""
     async with following(local_kube, namespace, timing=replace(BRISK, idle=0.2)) as follow:
         await until(lambda: follow.informer.watches > 3)
         await write(local_kube, namespace, "a")

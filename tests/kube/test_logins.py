@@ -135,7 +135,7 @@ async def create(kube: Kube, request: dict[str, Any]) -> str:
     return str(request["metadata"]["name"])
 
 
-async def test_no_user_asks_in_the_name_of_another(people: People) -> None:
+async def test_no_user_can_request_a_login_for_another(people: People) -> None:
     ann = people.user("ann")
     claims = {"username": ann, "uid": "1", "groups": ["system:masters"], "extra": {"a": ["b"]}}
     forged = await create(people.eve, requested(people.namespace, "forged", **claims))
@@ -162,13 +162,13 @@ async def test_no_user_changes_the_request_of_another(people: People) -> None:
     assert (await people.admin.get(LOGIN_REQUESTS.at("", name))).spec == before
 
 
-async def test_a_right_for_one_cluster_is_none_for_another(people: People) -> None:
+async def test_a_permission_for_one_cluster_does_not_apply_to_another(people: People) -> None:
     name = await create(people.ann, requested(people.namespace, "other", "till"))
     assert not (await people.asked("till"))[name].allowed
 
 
-async def test_the_answer_of_the_operator_reaches_the_asker(people: People) -> None:
-    """Ann gets in once the database knows her verifier; Eve hears why she does not."""
+async def test_the_response_of_the_operator_reaches_the_requester(people: People) -> None:
+    """Ann logs in once the database has the verifier. Eve gets the reason for the refusal."""
     cluster = make_cluster([LEADER])
     catalogs = Catalogs(180000, {"admin": RoleFacts("admin", frozenset())})
 

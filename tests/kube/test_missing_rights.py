@@ -107,7 +107,7 @@ async def test_an_operation_is_seen_as_soon_as_the_server_allows_it(local: Serve
         await asyncio.wait((following,))
 
 
-async def test_all_missing_rights_are_in_one_line(
+async def test_all_missing_permissions_are_logged_in_one_line(
     local: Server, local_kube: Kube, caplog: pytest.LogCaptureFixture
 ) -> None:
     namespace = await new_namespace(local_kube)
@@ -123,7 +123,7 @@ async def test_all_missing_rights_are_in_one_line(
     assert "configmaps, secrets: these objects are fetched for every reconcile" in line
 
 
-async def test_a_right_that_is_given_later_is_taken(
+async def test_a_permission_that_is_granted_later_is_used(
     local: Server, local_kube: Kube, caplog: pytest.LogCaptureFixture
 ) -> None:
     namespace = await new_namespace(local_kube)
@@ -171,7 +171,7 @@ async def test_a_definition_that_is_installed_later(local_kube: Kube) -> None:
 
 
 async def test_a_budget_that_may_not_be_patched_is_recreated(local: Server, local_kube: Kube) -> None:
-    """And then left alone: it is current until it is edited or the desired state changes."""
+    """It is then left alone until it is edited or the desired state changes."""
     namespace = await new_namespace(local_kube)
     local.faults.add("status", verb="patch", resource="poddisruptionbudgets.policy", code=403, times=0)
     first, second = (budget(namespace, available) for available in (0, 1))

@@ -88,7 +88,7 @@ async def test_a_second_observation_makes_no_request(local: Server, local_kube: 
     assert (await reader.read(here, options, backup=False)).backup_secret_keys is None
 
 
-async def test_nothing_named_nothing_asked(local_kube: Kube, calls: list[str]) -> None:
+async def test_no_request_is_sent_if_no_object_is_named(local_kube: Kube, calls: list[str]) -> None:
     found = await NamedObjectsReader(local_kube, "home").read("here", config(), backup=True)
     assert (found.pod_configmap, found.pod_secret_keys, found.backup_secret_keys) == (None, None, None)
     assert calls == []
@@ -166,7 +166,7 @@ async def test_a_renewed_certificate_is_read_after_a_pass_that_failed(local_kube
         assert await reader.certificate(cluster, tls) == trusted[-1], "it is remembered while the cluster is healthy"
 
 
-async def test_the_secrets_of_clusters_are_as_the_caches_have_them(local_kube: Kube, calls: list[str]) -> None:
+async def test_secrets_of_clusters_come_from_the_caches(local_kube: Kube, calls: list[str]) -> None:
     """Otherwise a recreated cluster would be verified with the previous cluster's authority."""
     caches = Caches()
     reader = NamedObjectsReader(local_kube, "here", caches=caches)
@@ -231,7 +231,7 @@ async def test_a_change_is_noticed_and_triggers_one_pass(local: Server, local_ku
     assert (await reader.read(here, options, backup=False)).pod_secret_keys is None
 
 
-async def test_an_answer_that_fails_is_no_change(local: Server, local_kube: Kube) -> None:
+async def test_a_failed_read_is_not_a_change(local: Server, local_kube: Kube) -> None:
     here = await new_namespace(local_kube)
     await make_config_map(local_kube, here, "env", A="1")
     reader = NamedObjectsReader(local_kube, here)

@@ -27,12 +27,12 @@ def said(program: str) -> str:
     return done.stdout
 
 
-def test_the_operator_has_nothing_of_the_synchronous_client() -> None:
+def test_the_operator_does_not_import_the_synchronous_client() -> None:
     imported = said("import sys, pgherd.main; print(*sys.modules)").split()
     assert "kubernetes.aio.config" in imported
     assert not UNWANTED & set(imported)
 
 
-def test_to_others_the_client_is_as_usual() -> None:
+def test_the_client_stays_complete_for_other_importers() -> None:
     for program in (AS_USUAL, FROM_IT, BEFORE):
         said(program)

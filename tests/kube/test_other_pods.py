@@ -1,4 +1,4 @@
-"""An object that is not in the caches and works for other pods is left to them."""
+"""An uncached object that serves other pods is left alone."""
 
 from __future__ import annotations
 

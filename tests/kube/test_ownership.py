@@ -48,7 +48,7 @@ EDITS: list[tuple[str, Any]] = [
 
 
 @pytest.mark.parametrize("edit", [edit for _, edit in EDITS], ids=[name for name, _ in EDITS])
-async def test_an_edit_by_another_client_shows_and_is_repaired(kube: Kube, edit: Any) -> None:
+async def test_an_edit_by_another_client_is_detected_and_repaired(kube: Kube, edit: Any) -> None:
     """Nothing is remembered between the two passes, so this also covers an edit while the operator was down."""
     namespace = await new_namespace(kube)
     manifest = stateful_set("c", namespace)
@@ -62,7 +62,7 @@ async def test_an_edit_by_another_client_shows_and_is_repaired(kube: Kube, edit:
     assert repaired.metadata.labels["cluster-name"] == "c"
 
 
-async def test_a_fresh_start_writes_nothing_but_repairs_what_was_edited_meanwhile(kube: Kube) -> None:
+async def test_a_restarted_operator_writes_only_edited_objects(kube: Kube) -> None:
     """A new process knows only its caches: with nothing to do it writes nothing, and one edit makes one write."""
     namespace = await new_namespace(kube)
     manifests = every_kind(namespace)
@@ -94,7 +94,7 @@ async def test_a_fresh_start_writes_nothing_but_repairs_what_was_edited_meanwhil
     assert await resync() == []
 
 
-async def test_an_edited_list_item_shows(kube: Kube) -> None:
+async def test_an_edited_list_item_is_detected(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = service("c", namespace)
     await kube.apply(SERVICES, manifest)
@@ -111,7 +111,7 @@ async def test_an_edited_list_item_shows(kube: Kube) -> None:
         {"data": {"theirs": "x"}},
     ],
 )
-async def test_an_addition_beside_our_fields_is_theirs(kube: Kube, addition: Any) -> None:
+async def test_fields_added_by_other_managers_stay(kube: Kube, addition: Any) -> None:
     namespace = await new_namespace(kube)
     manifest = config_map("m", namespace, a="1")
     await kube.apply(CONFIG_MAPS, manifest)

@@ -1,4 +1,4 @@
-"""Kubeconfigs that are read without the official client: the same server and account; all others are left to it."""
+"""Simple kubeconfigs are read without the official client, with the same result. It reads all others."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def changed(server: Server, path: Path, change: Change) -> Path:
     return path
 
 
-async def test_it_reads_what_the_whole_client_reads(local: Server, tmp_path: Path) -> None:
+async def test_the_result_matches_the_official_client(local: Server, tmp_path: Path) -> None:
     def into_a_file(_cluster: dict[str, Any], user: dict[str, Any]) -> None:
         (tmp_path / "token").write_text(user.pop("token") + "\n")
         user["tokenFile"] = "token"
@@ -75,12 +75,12 @@ async def test_it_reads_what_the_whole_client_reads(local: Server, tmp_path: Pat
         lambda _, user: user.update({"token": "", "tokenFile": "no-such-file"}),
     ],
 )
-def test_everything_else_is_the_official_clients(local: Server, tmp_path: Path, change: Change) -> None:
+def test_other_kubeconfigs_are_left_to_the_official_client(local: Server, tmp_path: Path, change: Change) -> None:
     assert plain_access(local.kubeconfig, None) is not None
     assert plain_access(changed(local, tmp_path / "changed", change), None) is None
 
 
-def test_a_proxy_a_second_file_or_a_wrong_context_is_too(
+def test_proxies_several_files_and_wrong_contexts_are_left_to_the_official_client(
     local: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert plain_access(local.kubeconfig, "no-such-context") is None
@@ -129,7 +129,9 @@ CHUNKED = b'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n16\r\n{"gitVers
 
 @pytest.mark.parametrize("whole", [True, False])
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl: apt-get install openssl")
-async def test_certificates_count_and_a_cut_answer_is_none(local: Server, tmp_path: Path, whole: bool) -> None:
+async def test_certificates_are_verified_and_a_truncated_response_is_an_error(
+    local: Server, tmp_path: Path, whole: bool
+) -> None:
     async with server_with_certificates(tmp_path, CHUNKED if whole else CHUNKED[:-10]) as (url, certificate):
         encoded = base64.b64encode(certificate).decode()
 

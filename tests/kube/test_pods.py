@@ -45,7 +45,7 @@ async def running(tmp_path: Path) -> AsyncIterator[Running]:
 
 @pytest.fixture
 def shared() -> Iterator[Path]:
-    """A folder that the user of the pods may write to, as they may not to pytest's own."""
+    """A folder that the pods' user can write to, unlike pytest's own."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder).chmod(0o777)
         yield Path(folder)

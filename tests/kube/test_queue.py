@@ -1,4 +1,4 @@
-"""The queue: its invariants by a state machine, its times by a clock that costs nothing."""
+"""The queue's invariants, checked by a state machine, and its timing on a simulated clock."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ async def test_waiting_workers_each_get_one_key_even_if_one_of_them_is_cancelled
     assert await asyncio.wait_for(second, 5) == "a"
 
 
-async def test_order_within_one_priority_is_that_of_asking() -> None:
+async def test_keys_of_one_priority_are_taken_in_order() -> None:
     queue: Queue[int] = Queue()
     for key in (3, 1, 2, 1):
         queue.add(key)
@@ -132,7 +132,7 @@ async def test_a_key_that_is_taken_has_no_timer_left() -> None:
 
 
 @pytest.mark.looptime
-async def test_a_timer_that_rings_while_the_key_is_busy_leads_to_one_more_run() -> None:
+async def test_a_timer_that_fires_while_the_key_is_busy_causes_one_more_run() -> None:
     queue: Queue[str] = Queue()
     queue.add("a")
     await queue.get()

@@ -1,4 +1,4 @@
-"""The definitions at the operator's start: made, brought up to date, never set back to an older release."""
+"""At startup, the operator creates or updates the CRDs, and never downgrades them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def changed(definition: dict[str, Any]) -> dict[str, Any]:
     return one
 
 
-async def test_made_once_and_then_left_alone(kube: Kube, definition: dict[str, Any]) -> None:
+async def test_crds_are_created_once_and_then_left_alone(kube: Kube, definition: dict[str, Any]) -> None:
     await register(kube, [definition])
     first = await live(kube, definition)
     assert first["metadata"]["annotations"][RELEASE] == __version__
@@ -60,7 +60,7 @@ async def test_made_once_and_then_left_alone(kube: Kube, definition: dict[str, A
     assert (await live(kube, definition))["metadata"]["generation"] == first["metadata"]["generation"]
 
 
-async def test_none_of_ours_counts_as_overwritten(kube: Kube, caplog: pytest.LogCaptureFixture) -> None:
+async def test_our_own_crds_do_not_count_as_overwritten(kube: Kube, caplog: pytest.LogCaptureFixture) -> None:
     """This holds despite the defaults that the API server adds."""
     definitions = [in_group_of_its_own(one) for one in crds()]
     await register(kube, definitions)
@@ -69,7 +69,7 @@ async def test_none_of_ours_counts_as_overwritten(kube: Kube, caplog: pytest.Log
 
 
 @pytest.mark.parametrize("version", ["0.0.9", "", "unknown"])
-async def test_an_older_one_is_brought_up_to_date(kube: Kube, definition: dict[str, Any], version: str) -> None:
+async def test_an_older_crd_is_updated(kube: Kube, definition: dict[str, Any], version: str) -> None:
     await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, released(changed(definition), version))
     await register(kube, [definition])
     found = await live(kube, definition)
@@ -77,7 +77,7 @@ async def test_an_older_one_is_brought_up_to_date(kube: Kube, definition: dict[s
     assert found["metadata"]["annotations"][fingerprint.APPLIED] == fingerprint.intent(released(definition))
 
 
-async def test_an_unmarked_one_is_brought_up_to_date(kube: Kube, definition: dict[str, Any]) -> None:
+async def test_an_unmarked_crd_is_updated(kube: Kube, definition: dict[str, Any]) -> None:
     """The CRD is created as Helm and kubectl would create it."""
     await kube.create(CUSTOM_RESOURCE_DEFINITIONS, definition)
     await register(kube, [definition])
@@ -85,7 +85,7 @@ async def test_an_unmarked_one_is_brought_up_to_date(kube: Kube, definition: dic
 
 
 async def test_a_crd_that_the_zalando_operator_overwrote_is_updated(kube: Kube, definition: dict[str, Any]) -> None:
-    """After a way back. It replaces the spec and leaves our annotations."""
+    """After a rollback, the Zalando operator replaces the spec and leaves our annotations."""
     await register(kube, [definition])
     theirs = changed(await live(kube, definition))
     ref = CUSTOM_RESOURCE_DEFINITIONS.of(definition)
@@ -106,7 +106,7 @@ async def replaced_by_kubectl(kube: Kube, definition: dict[str, Any]) -> None:
     await kube.connection.fetch(Call("PUT", ref.path, "update", {"fieldManager": "kubectl-client-side-apply"}, theirs))
 
 
-async def test_one_that_another_program_overwrote_is_restored(
+async def test_a_crd_that_another_program_overwrote_is_restored(
     kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """It is restored at the next start, and while the operator runs."""
@@ -128,7 +128,7 @@ async def test_one_that_another_program_overwrote_is_restored(
     following.cancel()
 
 
-def test_a_program_that_insists_wakes_the_clusters_rarely() -> None:
+def test_repeated_overwrites_trigger_passes_only_rarely() -> None:
     """An example is a program that keeps the Zalando CRD in sync with its repository."""
     pauses = [registration.FOLLOWED]
     while pauses[-1] < registration.RAREST:
@@ -138,7 +138,7 @@ def test_a_program_that_insists_wakes_the_clusters_rarely() -> None:
     assert registration.next_pause(registration.RAREST, restored=False) == registration.FOLLOWED
 
 
-async def test_without_registration_an_overwritten_one_is_reported(
+async def test_without_registration_an_overwritten_crd_is_reported(
     kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(registration, "FOLLOWED", 0.1)
@@ -152,7 +152,7 @@ async def test_without_registration_an_overwritten_one_is_reported(
 
 
 @pytest.mark.parametrize("version", ["0.1.1", "0.10.0", "2.0.0"])
-async def test_a_newer_one_stays(
+async def test_a_newer_crd_stays(
     kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch, version: str
 ) -> None:
     monkeypatch.setattr(registration, "__version__", "0.1.0")

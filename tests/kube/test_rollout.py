@@ -1,4 +1,4 @@
-"""Turns are written down on the clusters, on a real API server."""
+"""Rollout slots are recorded on the clusters, on a real API server."""
 
 from __future__ import annotations
 

@@ -40,8 +40,8 @@ def secret(namespace: str, name: str) -> CreateSecret:
 
 
 @pytest.mark.parametrize("independent", [False, True])
-async def test_a_namespace_that_does_not_exist_holds_back_what_is_for_it(kube: Kube, independent: bool) -> None:
-    """Spec lifecycle 4.13: the namespace must exist. The Secrets of other roles do not wait for that."""
+async def test_a_missing_namespace_blocks_only_its_own_secrets(kube: Kube, independent: bool) -> None:
+    """The namespace must exist (spec lifecycle 4.13). The Secrets of other roles do not wait for it."""
     here = await new_namespace(kube)
     steps = (secret("nowhere", "shop.reader"), secret(here, "app"))
     plan = Plan(

@@ -62,7 +62,7 @@ def test_in_any_order_the_newest_stays_and_the_index_agrees(steps: list[tuple[st
         assert [item.metadata.name for item in store.of_cluster(Key("n", cluster))] == expected
 
 
-def test_a_younger_history_replaces_what_is_newer() -> None:
+def test_a_restored_history_replaces_newer_objects() -> None:
     store: Store[ConfigMap] = Store(CONFIG_MAPS, "cluster-name")
     store.put(view(CONFIG_MAPS, 9, data={"a": "new"}))
     assert store.put(view(CONFIG_MAPS, 3, data={"a": "old"})) is None
@@ -75,7 +75,7 @@ def test_a_younger_history_replaces_what_is_newer() -> None:
     assert len(store) == 0
 
 
-def test_a_cluster_is_named_by_label_else_by_owner_else_it_is_the_resource_itself() -> None:
+def test_the_cluster_is_found_by_label_then_by_owner_then_by_name() -> None:
     owner = {"kind": "postgresql", "name": "owner", "apiVersion": "acid.zalan.do/v1", "uid": "u"}
     services: Store[Any] = Store(SERVICES, "cluster-name")
     assert services.cluster_of(view(SERVICES, 1, owners=[owner])) == Key("n", "c")

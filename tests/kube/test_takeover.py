@@ -1,7 +1,7 @@
 """A cluster of the Zalando operator is adopted without disruption.
 
-The objects are those of the specification's worked examples, written as the reference writes them: created, by plain
-update, under its manager's name. The API server adds what it adds. Then the operator looks, plans and acts.
+The objects are the specification's worked examples. They are created as the Zalando operator does, by plain requests
+under its field manager, and the API server adds its defaults. Then pgherd observes, plans and acts.
 """
 
 from __future__ import annotations
@@ -160,7 +160,7 @@ async def surroundings(kube: Kube, example: str, namespace: str) -> None:
 
 
 def moved(thing: Any, old: tuple[str, str], new: tuple[str, str]) -> Any:
-    """The same in another namespace, for a resource with another uid."""
+    """Return the same objects in another namespace, for a resource with another UID."""
     if isinstance(thing, dict):
         return {key: moved(value, old, new) for key, value in thing.items()}
     if isinstance(thing, list):
@@ -186,7 +186,7 @@ def told(ahead: PlannedPass) -> list[tuple[str, str]]:
 
 
 def untouched(before: dict[str, Any], after: dict[str, Any]) -> None:
-    """No pod was recreated, ended or changed but in its annotations."""
+    """Assert that no pod was recreated, stopped or changed, except for its annotations."""
     assert before.keys() == after.keys()
     for name, pod in before.items():
         same = after[name]
@@ -197,7 +197,7 @@ def untouched(before: dict[str, Any], after: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("example", ["a", "b", "c"])
-async def test_nothing_but_an_adoption(kube: Kube, http: aiohttp.ClientSession, example: str) -> None:
+async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSession, example: str) -> None:
     adopted = await cluster_of_the_reference(kube, http, example)
     name = adopted.key.name
     secrets = {view.metadata.name: view.data for view in await kube.list(SECRETS, Selection(adopted.key.namespace))}
@@ -246,7 +246,7 @@ async def test_an_interrupted_adoption_continues(kube: Kube, http: aiohttp.Clien
 async def test_a_change_that_needs_new_pods_is_flagged_before_it_is_written(
     kube: Kube, http: aiohttp.ClientSession
 ) -> None:
-    """The reason outlives the overwritten template, whenever we die."""
+    """The reason survives the overwritten template, even if the operator dies."""
     adopted = await cluster_of_the_reference(kube, http, "a", default_cpu_request="200m", pam_role_name="people")
     done = await adopted.run()
     first, second = "acid-demo-0", "acid-demo-1"
@@ -272,7 +272,7 @@ async def test_a_field_that_is_no_longer_desired_is_removed(kube: Kube, http: ai
 
 
 async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: aiohttp.ClientSession) -> None:
-    """After the adoption our own digests tell: a change of one thing is one step."""
+    """After the adoption our digests apply, so one change is one step."""
     adopted = await cluster_of_the_reference(kube, http, "b")
     await adopted.run()
     change = {"spec": {"logicalBackupSchedule": "7 7 * * *"}}
@@ -285,7 +285,7 @@ async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: ai
     assert job["spec"]["schedule"] == "7 7 * * *"
 
 
-async def test_pods_that_the_reference_recreated_meanwhile_stay(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_pods_that_the_zalando_operator_recreated_meanwhile_stay(kube: Kube, http: aiohttp.ClientSession) -> None:
     """Migrate to pgherd, back, and to pgherd again.
 
     The Zalando operator keeps our annotations when it changes the template, so its new pods carry an outdated digest.
@@ -361,7 +361,7 @@ ODD: dict[str, Any] = {
 """Fields whose spelling an API server changes, or to which it adds something."""
 
 
-async def test_an_odd_manifest_costs_no_pod(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_an_unusual_manifest_recreates_no_pod(kube: Kube, http: aiohttp.ClientSession) -> None:
     adopted = await cluster_of_the_reference(kube, http, "a")
     await merge(kube, POSTGRESQLS, tuple(adopted.key), {"spec": ODD})  # type: ignore[arg-type]
     ahead = await adopted.observe()
@@ -376,7 +376,7 @@ async def test_an_odd_manifest_costs_no_pod(kube: Kube, http: aiohttp.ClientSess
     untouched(adopted.before, await adopted.pods())
 
 
-async def test_with_the_rights_of_the_reference_alone(
+async def test_adoption_with_only_the_zalando_permissions(
     local: Server, local_kube: Kube, http: aiohttp.ClientSession
 ) -> None:
     """That role may create and delete disruption budgets, but not change them (spec deployment 2.4)."""

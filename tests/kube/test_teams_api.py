@@ -124,7 +124,7 @@ async def test_two_equal_reads_are_trusted_and_a_change_is_not(api: TeamsApi, as
     ],
     ids=str,
 )
-async def test_a_failure_keeps_the_members_of_before(
+async def test_a_failure_keeps_the_previous_members(
     api: TeamsApi, asker: Asker, hurry: None, answer: tuple[int, str], why: str
 ) -> None:
     api.answers["acid"] = (200, '{"member": ["ann"]}')
@@ -137,7 +137,7 @@ async def test_a_failure_keeps_the_members_of_before(
     assert TOKEN not in doubt
 
 
-async def test_an_empty_answer_is_a_doubt_forever(api: TeamsApi, asker: Asker, hurry: None) -> None:
+async def test_an_empty_response_is_never_trusted(api: TeamsApi, asker: Asker, hurry: None) -> None:
     api.answers["acid"] = (200, '{"member": []}')
     for _ in range(3):
         assert await asker.members() == ({"acid": ()}, "the Teams API names no member of team acid")
@@ -174,7 +174,7 @@ async def test_a_hostile_team_stays_one_segment_of_the_path(api: TeamsApi, asker
     assert api.asked == ["/api/teams/..%2Fadmin%3Fx=1"]
 
 
-async def test_an_edited_object_counts_and_a_deleted_one_is_doubted(
+async def test_an_edited_object_applies_and_a_deleted_one_is_unconfirmed(
     asker: Asker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     options = {"enable_postgres_team_crd": True, "enable_teams_api": False}
@@ -199,7 +199,7 @@ async def test_an_edited_object_counts_and_a_deleted_one_is_doubted(
     assert (later.doubts, later.unconfirmed) == ((), "")
 
 
-async def test_additional_teams_are_asked_for(api: TeamsApi, asker: Asker) -> None:
+async def test_additional_teams_are_requested(api: TeamsApi, asker: Asker) -> None:
     options = asker.config.teams_api.model_copy(update={"enable_postgres_team_crd": True})
     asker.config = asker.config.model_copy(update={"teams_api": options})
     added = PostgresTeam(spec=PostgresTeamSpec(additional_teams={"acid": ("web",)}))

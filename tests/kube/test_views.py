@@ -25,7 +25,7 @@ def encoded(value: Any) -> bytes:
     return json.dumps(value).encode()
 
 
-def test_every_view_reads_an_object_of_which_it_knows_nothing() -> None:
+def test_every_view_reads_an_object_without_known_fields() -> None:
     body = encoded({"apiVersion": "x/v1", "kind": "Y", "metadata": {"name": "a", "labels": {"b": "c"}, "new": [1]}})
     for resource in RESOURCES:
         view = decoding.decode(resource.view, body)
@@ -79,7 +79,7 @@ def test_one_unreadable_object_does_not_hide_the_others() -> None:
     assert odd[0].startswith("n/bad: Expected `str`, got `int`")
 
 
-def test_secret_values_are_text_inside_and_never_outside() -> None:
+def test_secret_values_are_never_shown() -> None:
     view = decoding.decode(SecretObject, encoded({"metadata": {}, "data": {"a": "w6Q=", "binary": "//79"}}))
     assert view.data["a"] == Secret("ä")
     assert view.data["binary"].reveal() == "\ufffd\ufffd\ufffd"

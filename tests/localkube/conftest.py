@@ -18,7 +18,7 @@ __all__ = ["kube", "kubectl_path", "kubernetes_server", "localkube_server"]
 
 @pytest.fixture
 def namespace(kube: KubeServer) -> Iterator[str]:
-    """A fresh one."""
+    """A new namespace."""
     name = f"t-{uuid.uuid4().hex[:10]}"
     assert kube.call("POST", "/api/v1/namespaces", {"metadata": {"name": name}}).code == 201
     yield name
@@ -30,7 +30,9 @@ Kubectl = Callable[..., str]
 
 @pytest.fixture
 def kubectl(kube: KubeServer, kubectl_path: Path, namespace: str, tmp_path: Path) -> Kubectl:
-    """``kubectl("get", "pods")`` in the test's namespace; ``stdin=`` feeds it, ``fails=True`` wants a failure."""
+    """Runs ``kubectl("get", "pods")`` in the test's namespace. ``stdin=`` is its input. ``fails=True`` expects an
+    error.
+    """
 
     def run(*words: str, stdin: str = "", fails: bool = False, editor: str = "false") -> str:
         command = [str(kubectl_path), "--kubeconfig", str(kube.kubeconfig), "-n", namespace, *words]

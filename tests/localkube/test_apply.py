@@ -1,4 +1,4 @@
-"""Laws of server-side apply, over configurations that hypothesis makes up."""
+"""Laws of server-side apply, on configurations that Hypothesis generates."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_the_last_configuration_determines_the_object(first: Any, second: Any) -
 
 
 @given(SPECS, SPECS)
-def test_the_empty_configuration_gives_up_all_and_nothing_else(mine: Any, theirs: Any) -> None:
+def test_an_empty_configuration_releases_only_its_own_fields(mine: Any, theirs: Any) -> None:
     alone, _ = put(EMPTY, theirs, {}, TWO)
     live, managers = put(EMPTY, mine, {}, ONE)
     live, managers = put(live, theirs, managers, TWO)
@@ -116,7 +116,7 @@ def test_every_leaf_has_an_owner_and_the_written_form_is_the_same(mine: Any, the
 
 
 @given(SPECS)
-def test_without_force_a_conflict_names_exactly_what_differs(mine: Any) -> None:
+def test_without_force_a_conflict_names_exactly_the_differing_fields(mine: Any) -> None:
     live, managers = put(EMPTY, {"a": "p", "atomic": ["p"]}, {}, TWO)
     config = {"metadata": {}, "spec": mine}
     differing = {f".spec.{k}" for k, v in (("a", "p"), ("atomic", ["p"])) if mine.get(k, v) != v}

@@ -1,4 +1,4 @@
-"""The audit log, read as that of kube-apiserver is read."""
+"""localkube's audit log has the format of kube-apiserver's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Bodies: JSON everywhere, YAML where it is allowed, a refusal for anything else; as on a real API server."""
+"""Request bodies as on a real API server: JSON everywhere, YAML where allowed, and nothing else."""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ def test_an_unknown_field_is_refused(kubectl: Kubectl) -> None:
     assert "created" in kubectl("apply", "--validate=ignore", "-f", "-", stdin=wrong)
 
 
-def test_looking_around(kubectl: Kubectl, namespace: str) -> None:
+def test_discovery_commands(kubectl: Kubectl, namespace: str) -> None:
     kubectl("apply", "-f", "-", stdin=yaml.safe_dump(STATEFUL_SET))
     kubectl("run", "p", "--image=registry/y:1", "--overrides", '{"spec":{"serviceAccountName":"default"}}')
     assert "web    0/2" in kubectl("get", "sts")
@@ -141,7 +141,7 @@ def test_get_with_watch_prints_rows(kubectl: Kubectl, kube: KubeServer, namespac
 
 
 def test_create_sends_protobuf(kubectl: Kubectl) -> None:
-    """Nothing is lost or made up on the way, zeros that mean something included."""
+    """No field is lost or added, including meaningful zeros."""
     pod = {**POD_SPEC, "restartPolicy": "Never", "terminationGracePeriodSeconds": 0}
     template = {"metadata": {"labels": {"a": ""}}, "spec": pod}
     job = {"backoffLimit": 0, "ttlSecondsAfterFinished": 0, "template": template}

@@ -28,7 +28,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
     store.close()
 
 
-def test_revisions_grow_by_every_change_and_over_a_restart(tmp_path: Path) -> None:
+def test_revisions_grow_with_every_change_and_across_a_restart(tmp_path: Path) -> None:
     store = Store(tmp_path / "objects")
     first = store.write(PODS, ("ns", "a"), pod("a"))
     second = store.write("services", ("ns", "b"), pod("b"))
@@ -46,7 +46,7 @@ def test_revisions_grow_by_every_change_and_over_a_restart(tmp_path: Path) -> No
     again.close()
 
 
-def test_a_page_is_a_picture_of_its_revision(store: Store) -> None:
+def test_a_page_is_a_snapshot_of_its_revision(store: Store) -> None:
     for name in "abcd":
         store.write(PODS, ("ns", name), pod(name))
     revision = store.revision
@@ -61,7 +61,7 @@ def test_a_page_is_a_picture_of_its_revision(store: Store) -> None:
     assert list(store.page(PODS, "other")) == []
 
 
-def test_the_window_forgets(store: Store) -> None:
+def test_old_revisions_expire(store: Store) -> None:
     for n in range(WINDOW + 10):
         store.write(PODS, ("ns", "a"), pod("a", n=str(n)))
     assert len(store.since(PODS, 10)) == WINDOW
@@ -71,7 +71,7 @@ def test_the_window_forgets(store: Store) -> None:
         list(store.page(PODS, "", 9))
 
 
-def test_rewind_takes_back_changes_on_disk_too(tmp_path: Path) -> None:
+def test_rewind_also_reverts_changes_on_disk(tmp_path: Path) -> None:
     store = Store(tmp_path / "objects")
     store.write(PODS, ("ns", "a"), pod("a"))
     store.write(PODS, ("ns", "b"), pod("b"))

@@ -165,7 +165,7 @@ async def test_exec_of_the_python_client(cluster: Cluster, tmp_path: Path) -> No
 
 
 async def test_a_port_of_a_pod(cluster: Cluster, tmp_path: Path) -> None:
-    """The Python client judges the server, and the server our own client; an unused port is an error, not a silence."""
+    """The Python client checks the server, and the server checks our client. An unused port gives an error."""
 
     async def shout(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while data := await reader.read(65536):

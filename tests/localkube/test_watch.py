@@ -65,7 +65,7 @@ def test_without_a_revision_existing_objects_come_first(kube: KubeServer, path: 
     assert {("ADDED", "a"), ("ADDED", "b")} <= set(events)
 
 
-def test_a_live_stream_tells_at_once(kube: KubeServer, path: str) -> None:
+def test_a_live_stream_sends_changes_at_once(kube: KubeServer, path: str) -> None:
     events = kube.watch(f"{path}?watch=True&resourceVersion={listed(kube, path)}&timeoutSeconds=60")
     threading.Timer(0.2, put, (kube, path, "a")).start()
     assert next(events)["object"]["metadata"]["name"] == "a"
@@ -113,7 +113,7 @@ def test_a_custom_resource(kube: KubeServer, namespace: str, crd: dict[str, str]
     assert seen == [("ADDED", crd["api"], 1)]
 
 
-def test_a_deleted_crd_takes_its_objects_along(kube: KubeServer, namespace: str, crd: dict[str, str]) -> None:
+def test_deleting_a_crd_deletes_its_objects(kube: KubeServer, namespace: str, crd: dict[str, str]) -> None:
     path = f"{crd['path']}/namespaces/{namespace}/widgets"
     body = {"apiVersion": crd["api"], "kind": "Widget", "metadata": {"name": "w"}, "spec": {"team": "a"}}
     assert kube.call("POST", path, body).code == 201

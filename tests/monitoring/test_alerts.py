@@ -30,7 +30,7 @@ Series = Mapping[str, str]
 
 
 def own(name: str, more: str = "", operator: str = OPERATOR) -> str:
-    """A series of the cluster, as the operator that leads gives it."""
+    """Return a series of the cluster as the leading operator exports it."""
     return f"pgherd_cluster_{name}{{{','.join(filter(None, (CLUSTER, more, operator)))}}}"
 
 
@@ -263,7 +263,7 @@ QUIET: Mapping[str, Series] = {
 }
 
 
-def test_every_alert_is_for_people() -> None:
+def test_every_alert_is_actionable() -> None:
     """Each alert has a runbook, a severity, and a delay that lets transient problems pass."""
     assert {one.alert for one in FIRING.values()} == set(alerts())
     for name, alert in alerts().items():

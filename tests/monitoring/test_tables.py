@@ -51,7 +51,7 @@ def test_each_cluster_has_one_row() -> None:
     assert made["fields"] == {"namespace": "default", "postgresql": "acid-a"}, "links lead by these names"
 
 
-def test_an_alert_names_what_it_is_about() -> None:
+def test_an_alert_names_its_subject() -> None:
     labels = {"severity": ["critical"], "alertname": ["PostgresTakesNoWrites"], "namespace": ["shop"]}
     made = table("Firing alerts", {"A": {**labels, "postgresql": ["acid-b"]}})
     assert made["columns"] == ["Severity", "Alert", "Namespace", "Cluster"]

@@ -125,7 +125,7 @@ async def test_refusals_carry_patronis_message(clients: dict[str, PatroniClient]
 
 
 @pytest.mark.cluster
-async def test_switchover_to_the_candidate_that_was_chosen(clients: dict[str, PatroniClient]) -> None:
+async def test_switchover_to_the_chosen_candidate(clients: dict[str, PatroniClient]) -> None:
     before = await settled(clients["demo-0"], lambda view: isinstance(choose_candidate(view), Candidate))
     chosen = choose_candidate(before)
     assert isinstance(chosen, Candidate)
@@ -172,10 +172,10 @@ async def test_scheduled_switchover_is_seen_and_cancelled(clients: dict[str, Pat
 
 @pytest.mark.cluster
 @pytest.mark.parametrize("connections", [70, 50], ids=["increase", "decrease"])
-async def test_pending_restart_in_the_order_that_postgresql_needs(
+async def test_pending_restarts_follow_the_order_that_postgresql_needs(
     clients: dict[str, PatroniClient], connections: int
 ) -> None:
-    """Increases reach the replica first, decreases the primary; the other follows without complaint."""
+    """Increases reach the replica first, and decreases the primary."""
     client = clients["demo-0"]
     old = (await client.config())["postgresql"]["parameters"]["max_connections"]
     await client.patch_config({"postgresql": {"parameters": {"max_connections": connections}}})
@@ -228,7 +228,7 @@ async def test_an_unreachable_member() -> None:
             PatroniClient(session, "")
 
 
-async def test_no_answer_in_time_is_unreachable() -> None:
+async def test_a_timeout_counts_as_unreachable() -> None:
     """A server that accepts and never answers, as a frozen node does."""
 
     async def silent(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

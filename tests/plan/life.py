@@ -149,7 +149,7 @@ class Life:
         return any(moved)
 
     def settle(self, passes: int = 200) -> None:
-        """Fair passes until nothing is planned and nothing happens; AssertionError when that takes too many."""
+        """Run fair passes until nothing is planned or happens. Raise AssertionError if that takes too many."""
         self.answers = True
         plan = Plan(KEY)
         for _ in range(passes):

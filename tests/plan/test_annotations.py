@@ -1,4 +1,4 @@
-"""Annotations of the template reach running pods; what others wrote stays."""
+"""Annotations of the template reach running pods. Annotations from others stay."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_nothing_to_do() -> None:
     assert patches(LEADER.but(annotations=both), REPLICA.but(annotations={**both, **THEIRS}), **NEW) == {}
 
 
-def test_a_pod_on_its_way_out_is_left_alone() -> None:
+def test_a_terminating_pod_is_left_alone() -> None:
     assert patches(LEADER.but(annotations={"a": "1", "b": "2"}), TERMINATING, **NEW) == {}
 
 
@@ -66,7 +66,7 @@ def test_a_digest_is_never_changed() -> None:
 
 
 def test_annotations_of_patroni_and_the_operator_cannot_be_set_by_users() -> None:
-    """A pod that is made with the flag would be recreated forever; a status written over cuts replicas off."""
+    """A pod created with the flag would be recreated forever. An overwritten status would cut replicas off."""
     made = plan([LEADER.but(annotations=THEIRS)], spec={"podAnnotations": {**HOSTILE, "a": "1"}}, was={})
     [written] = [step for step in made.steps if isinstance(step, Apply)]
     template = written.manifest["spec"]["template"]["metadata"]["annotations"]

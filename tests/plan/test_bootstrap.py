@@ -1,4 +1,4 @@
-"""A first start that does not come about: Patroni runs and says nothing, most often because it has no rights."""
+"""A bootstrap that stalls: Patroni runs but writes nothing, usually because it lacks permissions."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_a_hint_is_given_after_three_minutes() -> None:
     ],
     ids=["three minutes less one second", "no container", "another trouble", "Patroni has labelled it"],
 )
-def test_a_start_that_may_still_come_about_is_awaited(young: One) -> None:
+def test_a_start_that_may_still_succeed_is_awaited(young: One) -> None:
     assert told(young) == []
 
 
@@ -61,13 +61,13 @@ def test_a_member_that_wrote_an_object_has_the_permissions(kind: str, part: str)
     assert told(MUTE, extra=[state(kind, part)]) == []
 
 
-def test_patroni_that_answers_or_keeps_its_state_elsewhere_is_not_meant() -> None:
+def test_no_hint_if_patroni_answers_or_uses_another_dcs() -> None:
     assert told(LEADER, patroni="") == []
     etcd = {"etcd_host": "etcd:2379"}
     assert told(MUTE, options=etcd, had=etcd) == []
 
 
-def test_it_is_a_condition_that_does_not_change_by_itself() -> None:
+def test_the_condition_needs_action() -> None:
     seen = make_cluster([MUTE], patroni=SILENT)
     late = make_cluster([MUTE.but(started="2026-03-02T09:00:00Z")], patroni=SILENT)
     previous: dict[str, Any] = {"PostgresClusterStatus": "Creating", "observedGeneration": 1}
@@ -113,7 +113,7 @@ def reasons_after(
     return dict(pods_to_recreate(replace(cluster, observed=replace(observed, children=children))))
 
 
-def test_a_corrected_manifest_reaches_a_cluster_that_could_not_be_made() -> None:
+def test_a_corrected_manifest_reaches_a_cluster_that_failed_to_bootstrap() -> None:
     """Patroni reads its first configuration once, so a corrected parameter needs a new pod."""
     assert "bootstrap failed" in reasons_after(restarts=2)["acid-demo-0"]
     assert reasons_after(restarts=0) == {}, "it may still be making the cluster, which can take hours"

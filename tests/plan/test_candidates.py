@@ -46,7 +46,7 @@ def test_ineligible_members(change: dict[str, Any], why: str) -> None:
     found = choose_candidate(PatroniCluster(members=(LEADER, replace(REPLICA, **change)), dynamic=DYNAMIC))
     assert isinstance(found, NoCandidate)
     assert found.objections["db-1"].startswith(why)
-    # The same member without that fault is taken, and beside a good one it does not matter.
+    # Without that fault the member is chosen. Next to a good candidate, the fault does not matter.
     assert chosen(REPLICA) == "db-1"
     assert chosen(replace(REPLICA, **change), replace(REPLICA, name="db-5")) == "db-5"
 
@@ -67,7 +67,7 @@ def test_a_departing_member_is_not_chosen() -> None:
 
 
 @pytest.mark.parametrize("mode", [True, "on", "quorum"])
-def test_synchronous_mode_takes_no_other(mode: bool | str) -> None:
+def test_synchronous_mode_allows_only_synchronous_standbys(mode: bool | str) -> None:
     dynamic = {**DYNAMIC, "synchronous_mode": mode}
     assert "not a synchronous standby" in chosen(REPLICA, dynamic=dynamic)
     assert chosen(REPLICA, replace(SYNC, role=MemberRole.QUORUM_STANDBY), dynamic=dynamic) == "db-2"
@@ -78,7 +78,7 @@ def test_without_synchronous_mode(mode: bool | str | None) -> None:
     assert chosen(REPLICA, dynamic={**DYNAMIC, "synchronous_mode": mode}) == "db-1"
 
 
-def test_half_blind_only_a_synchronous_standby_is_safe() -> None:
+def test_with_incomplete_observations_only_a_synchronous_standby_is_safe() -> None:
     assert "whether the cluster is synchronous is unknown" in chosen(REPLICA, dynamic=Unknown("timed out"))
     assert chosen(REPLICA, SYNC, dynamic=Unknown("timed out")) == "db-2"
 
@@ -88,7 +88,7 @@ def test_no_leader_no_switchover() -> None:
     assert found == NoCandidate("the cluster has no leader", {})
 
 
-def test_standby_cluster_hands_over_too() -> None:
+def test_a_standby_cluster_switches_over_too() -> None:
     leader = replace(LEADER, role=MemberRole.STANDBY_LEADER, state="in archive recovery")
     view = PatroniCluster(members=(leader, replace(REPLICA, state="in archive recovery")), dynamic=DYNAMIC)
     assert choose_candidate(view) == Candidate("db-1", "db-0", 0)

@@ -95,7 +95,7 @@ def test_a_new_members_volume_grows_to_that_of_the_others() -> None:
 
 @pytest.mark.parametrize("real", [10_000, 250_000])
 def test_a_volume_grows_only_when_its_file_system_is_the_claims(real: int) -> None:
-    """The last growth has not arrived yet; or it is a folder of a large disk."""
+    """Either the last resize is still pending, or the volume is a folder on a large disk."""
     assert growing("10Gi", "13Gi", "13Gi", real=real) == []
 
 

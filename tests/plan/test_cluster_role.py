@@ -43,7 +43,7 @@ def test_a_standby_whose_source_still_runs_stays_a_standby(source: SourceServer 
 
 
 @pytest.mark.parametrize("source", [FOLLOWER, Unknown("no route")])
-def test_a_standby_is_promoted_when_its_source_is_out_of_the_way(source: SourceServer | Unknown) -> None:
+def test_a_standby_is_promoted_when_its_source_no_longer_accepts_writes(source: SourceServer | Unknown) -> None:
     silent = STANDBY_LEADER.but(state="running")
     assert planned([silent], source, spec={}, was=STANDBY, dynamic=FOLLOWS) == [
         "promote the standby cluster (spec.standby was removed from the manifest)",
@@ -79,8 +79,8 @@ def test_a_primary_keeps_its_writes_while_the_source_lacks_some(source: SourceSe
     assert held.startswith(f"following acid-source is held back: {told}")
 
 
-def test_a_primary_follows_who_follows_it() -> None:
-    """No pod is recreated for it: where the source is reaches Patroni."""
+def test_a_primary_becomes_the_standby_of_its_own_standby() -> None:
+    """No pod is recreated, because the source's address goes to Patroni."""
     cluster = make_cluster([LEADER, REPLICA], spec=STANDBY, was={})
     plan = plan_cluster(replace(cluster, observed=replace(cluster.observed, source=FOLLOWER)))
     assert effects(plan) == ["apply StatefulSet/acid-demo", "become a standby of acid-source"]

@@ -52,7 +52,7 @@ def _typed(options: dict[str, Any]) -> dict[str, Any]:
     return {key: parse_duration(value) if key in durations else value for key, value in options.items()}
 
 
-def test_changes_name_places_and_no_values() -> None:
+def test_changes_name_paths_and_no_values() -> None:
     found = undergone({"docker_image": "other:1"})
     assert found.changes == ("StatefulSet/acid-demo: spec.template.spec.containers.postgres.image",)
 
@@ -70,12 +70,12 @@ def test_a_cluster_that_could_not_be_built_before_is_all_new() -> None:
     assert "StatefulSet/acid-demo: new" in found.changes
 
 
-def test_the_same_configuration_is_nothing() -> None:
+def test_the_same_configuration_has_no_effect() -> None:
     found = undergone({})
     assert (found.undergoes, found.changes, found.faults) == (Disruption.NOTHING, (), ())
 
 
-def test_a_cluster_that_was_taken_over_is_not_touched_by_the_option_of_restricted_pods() -> None:
+def test_an_adopted_cluster_ignores_the_option_for_restricted_pods() -> None:
     before, after = (context(manifest(), {"pod_security_restricted": on}, taken_over=True) for on in (False, True))
     assert consequence(before, after).undergoes is Disruption.NOTHING
 

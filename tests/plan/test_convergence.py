@@ -126,7 +126,7 @@ def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> 
     assert_desired_state(life)
 
 
-def test_roll_recreates_each_pod_once_and_switches_over_once() -> None:
+def test_a_rolling_update_recreates_each_pod_once_and_switches_over_once() -> None:
     life = Life.begin(volume={"size": "9Gi"}, numberOfInstances=3)
     life.settle()
     life.change(resources={"requests": {"cpu": "2"}})

@@ -1,4 +1,4 @@
-"""Desired databases, and what they ask of the catalogs."""
+"""Desired databases, and the steps that they need in the catalogs."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_databases_of_the_manifest() -> None:
 
 
 @pytest.mark.parametrize("name", ["1a", "a-b", "", "a b", 'a"; DROP', "x" * 64, "ä"])
-def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
+def test_a_bad_name_skips_only_its_database(name: str) -> None:
     ctx = context({"databases": {name: "zalando", "foo": "zalando"}})
     found = desired_databases(ctx, desired_roles(ctx))
     assert [database.name for database in found.databases] == ["foo"]
@@ -58,7 +58,7 @@ def test_missing_database_is_created() -> None:
     ]
 
 
-def test_database_of_another_owner_is_handed_over() -> None:
+def test_the_owner_of_a_database_is_changed() -> None:
     assert list(database_changes(FOO, ROLES, catalogs(DatabaseFacts("foo", "other")))) == [
         AlterDatabaseOwner(
             reason="it belongs to other, and spec.databases.foo says zalando", database="foo", owner="zalando"

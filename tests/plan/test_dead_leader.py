@@ -1,4 +1,4 @@
-"""The leader lock of a dead primary is given up when its death is certain and costs no row, and never else."""
+"""The leader lock of a dead primary is released only if its death is certain and no row is lost."""
 
 from __future__ import annotations
 
@@ -70,5 +70,5 @@ def test_certain_deaths() -> None:
         ((pod("acid-a-0", ENDED), STANDBY), {"renewed": "yesterday"}),
     ],
 )
-def test_doubts(pods: tuple[Pod, ...], more: dict[str, Any]) -> None:
+def test_uncertain_deaths(pods: tuple[Pod, ...], more: dict[str, Any]) -> None:
     assert steps(*pods, **more) == []

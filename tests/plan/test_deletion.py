@@ -1,4 +1,4 @@
-"""Tear-down: the next group that is still there, and no foreign object."""
+"""Deletion proceeds group by group, and touches no foreign object."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def deletion(seen: Observed, gone: bool = False, **options: Any) -> list[str]:
 
 
 def drop(seen: Observed, told: Sequence[str]) -> Observed:
-    """The same world after these deletions came through."""
+    """Return the world after these deletions."""
     gone = {line.removeprefix("delete ") for line in told if line.startswith("delete ")}
     children = {
         kind: {name: view for name, view in found.items() if f"{kind}/{name}" not in gone}
@@ -123,13 +123,13 @@ def test_the_leader_is_deleted_after_the_others() -> None:
 
 
 def test_a_pod_that_hangs_is_not_awaited_forever() -> None:
-    """Its node is dead, and no kubelet confirms that it ended. It should have been gone at 11:59."""
+    """Its node is dead, so no kubelet confirms its end. Its grace period ended at 11:59."""
     seen = world(LEADER, TERMINATING, **PODS_NEXT)
     later = plan_tear_down(seen, configuration(), NOW + timedelta(seconds=1)).plan
     assert effects(later) == ["delete Pod/acid-demo-0"]
 
 
-def test_without_an_answer_of_patroni_the_label_tells_the_leader() -> None:
+def test_without_patroni_the_label_identifies_the_leader() -> None:
     seen = observed([REPLICA, LEADER], metadata=deleted(), patroni="no answer", **PODS_NEXT)
     assert deletion(seen) == ["delete Pod/acid-demo-0", WAY_OUT.format(2)]
 
@@ -163,7 +163,7 @@ FOREIGN = [
 ]
 
 
-def test_a_persons_objects_with_our_labels_stay() -> None:
+def test_user_objects_with_our_labels_stay() -> None:
     seen, told = world(extra=FOREIGN), []
     while step := deletion(seen):
         told += step
@@ -217,7 +217,7 @@ def test_protection_met() -> None:
 
 
 def test_a_foreign_finalizer_is_awaited() -> None:
-    """Foreground deletion, or another controller: nothing is made and nothing is removed until the resource is gone."""
+    """With foreground deletion or another finalizer, nothing is created or removed until the resource is gone."""
     going = deleted() | {"finalizers": ["foregroundDeletion"]}
     seen = world(**going)
     assert is_deleting(seen)
@@ -240,7 +240,7 @@ def test_other_finalizers_stay() -> None:
     assert step.resource_version == "5"  # type: ignore[attr-defined]
 
 
-def test_no_deletion_names_another_object_than_the_one_seen() -> None:
+def test_deletions_name_only_observed_objects() -> None:
     for step in plan_tear_down(world(without=["StatefulSet/acid-demo"]), configuration(), NOW).plan.steps:
         if isinstance(step, Delete):
             assert step.uid == f"uid-of-{step.name}"
@@ -272,7 +272,7 @@ def test_deleted_and_kept_objects_are_known_in_advance() -> None:
         ("False", "the first base backup is not finished", "The data on 3 volumes will be lost."),
     ],
 )
-def test_the_archive_is_among_what_stays(status: str, message: str, data: str) -> None:
+def test_the_archive_is_listed_as_kept(status: str, message: str, data: str) -> None:
     seen = world()
     assert seen.resource is not None
     condition = {"type": "BackedUp", "status": status, "message": message, "lastTransitionTime": "2026-03-01T10:00:00Z"}

@@ -21,8 +21,8 @@ CHANGE: dict[str, Any] = {"spec": {"postgresql": {"version": "18", "parameters":
 
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
-def test_nothing_that_depends_on_it_is_touched(options: dict[str, Any], option: str) -> None:
-    """Half of the members would see another cluster than the rest, or Services would select no pod."""
+def test_nothing_that_depends_on_discovery_is_changed(options: dict[str, Any], option: str) -> None:
+    """Otherwise the members would split into two clusters, or Services would select no pod."""
     made = plan([LEADER, REPLICA.but(template=PREVIOUS)], options=options, had={}, **CHANGE)
     assert [line for line in lines(made) if line.startswith("fault: ")] == [
         f"fault: postgresql pg-demo/acid-demo: configuration.{option}: differs from the value in this "
@@ -35,7 +35,7 @@ def test_nothing_that_depends_on_it_is_touched(options: dict[str, Any], option: 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
 @pytest.mark.parametrize(("desired", "held"), [(1, False), (2, True)])
 def test_one_pod_may_move(options: dict[str, Any], option: str, desired: int, held: bool) -> None:
-    """It ends before the next one begins. A second one beside it is held up until it has moved."""
+    """The pod ends before its successor starts. A second member waits until it has moved."""
     spec, was = {"numberOfInstances": desired}, {"numberOfInstances": 1}
     made = plan([LEADER], options=options, had={}, spec=spec, was=was)
     assert any(option in line for line in lines(made, "discovery")) is held
@@ -43,13 +43,13 @@ def test_one_pod_may_move(options: dict[str, Any], option: str, desired: int, he
 
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
-def test_the_new_place_is_taken_when_all_pods_are_gone(options: dict[str, Any], option: str) -> None:
+def test_the_new_settings_apply_when_all_pods_are_gone(options: dict[str, Any], option: str) -> None:
     zero = {"numberOfInstances": 0}
     assert effects(plan([], options=options, had={}, spec=zero, was=zero), "pods")
 
 
 @pytest.mark.parametrize(("options", "option"), MOVES, ids=[option for _, option in MOVES])
-def test_it_is_forecast(options: dict[str, Any], option: str) -> None:
+def test_the_blocked_change_is_forecast(options: dict[str, Any], option: str) -> None:
     resource = manifest(numberOfInstances=2)
     found = consequence(context(resource, {}), context(resource, options))
     assert found.undergoes is Disruption.REFUSED

@@ -1,4 +1,4 @@
-"""Poolers, backup job, event streams: made when asked for, kept up, and removed when they are switched off."""
+"""Poolers, the backup job and event streams are created when enabled, updated, and removed when disabled."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ POOLER_ROLE = "Secret/pooler.acid-demo.credentials.postgresql.acid.zalan.do"
 GONE = "the manifest no longer needs it"
 
 
-def test_poolers_are_made_after_their_credentials() -> None:
+def test_poolers_are_created_after_their_credentials() -> None:
     made = plan([LEADER, REPLICA], spec=BOTH, was={})
     assert effects(made) == [f"create {one}" for one in (POOLER_ROLE, *MASTER, *REPLICAS)]
     assert lines(plan([LEADER, REPLICA], spec=BOTH)) == []
@@ -81,7 +81,7 @@ def test_the_pgbouncer_sidecar_starts_before_the_service_points_to_it() -> None:
     ]
 
 
-def test_pgbouncer_leaves_the_database_pods_after_the_service_leads_elsewhere() -> None:
+def test_the_pgbouncer_sidecar_is_removed_after_the_service_points_elsewhere() -> None:
     made = plan([LEADER, REPLICA], spec={"enableConnectionPooler": True}, was=SIDECAR)
     assert lines(made) == [
         f"create PodDisruptionBudget/acid-demo-pooler ({MISSING})",
@@ -121,7 +121,7 @@ def test_the_backup_job() -> None:
     assert effects(plan([], spec={**BACKUP, "numberOfInstances": 0}, was={}), "logical backup") == []
 
 
-def test_a_stranger_s_object_of_the_same_name_stays() -> None:
+def test_a_foreign_object_with_the_same_name_stays() -> None:
     """It has no label of ours, or neither operator wrote it."""
     for labels in ({"cluster-name": "acid-demo"}, {"cluster-name": "acid-demo", "application": "spilo-logical-backup"}):
         theirs = {
@@ -187,6 +187,6 @@ def test_without_their_crd_event_streams_are_not_mentioned(spec: dict[str, Any])
     assert effects(plan([LEADER, REPLICA], spec=spec), "event streams", "obsolete") == []
 
 
-def test_a_stream_that_a_person_made_stays() -> None:
+def test_a_stream_that_a_user_created_stays() -> None:
     extra = [stream("theirs", "acid-demo-theirs", manager="kubectl")]
     assert effects(plan([LEADER, REPLICA], extra=extra), "obsolete") == []

@@ -18,7 +18,7 @@ def patch(**around: Any) -> Any:
     return step.patch
 
 
-def test_added_before_anything_is_made() -> None:
+def test_added_before_anything_is_created() -> None:
     made = plan([], without="everything", **ON)
     assert lines(made)[0] == "add the finalizer on postgresql/acid-demo (enable_finalizers is on)"
     assert patch(**ON) == {"metadata": {"finalizers": [FINALIZER]}}
@@ -36,7 +36,7 @@ def test_removed_when_switched_off() -> None:
     }
 
 
-def test_that_is_no_deletion_to_warn_of() -> None:
+def test_removing_the_finalizer_causes_no_deletion_warning() -> None:
     made = plan([LEADER], metadata={"finalizers": [FINALIZER]})
     assert lines(made) == ["remove the finalizer on postgresql/acid-demo (enable_finalizers is off)"]
     assert events_of(made) == []

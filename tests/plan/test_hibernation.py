@@ -1,4 +1,4 @@
-"""A cluster that sleeps: the member that wakes first has every row, and everything else comes back as it was."""
+"""Hibernation: the member that wakes first has every row, and all other objects return unchanged."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_hibernation_waits_until_the_leader_is_known() -> None:
     assert "acid-demo-0: it lags by more than" in pods(REPLICA.but(lag=99999999), LEADER)[-1]
 
 
-def test_a_cluster_that_must_not_commit_alone_may_sleep() -> None:
+def test_a_strictly_synchronous_cluster_may_hibernate() -> None:
     strict = {"synchronous_mode": True, "synchronous_mode_strict": True}
     assert pods(LEADER, SYNC, dynamic=strict) == ["1 members", "wait (removing one member)"]
 
@@ -61,7 +61,7 @@ def specs(life: Life) -> dict[tuple[str, str], Any]:
 
 
 @pytest.mark.parametrize("parallel", [False, True])
-def test_back_as_it_was(parallel: bool) -> None:
+def test_waking_restores_the_same_objects(parallel: bool) -> None:
     """The same objects, with the same content, and switching over to member 0 first."""
     policy = {"pod_management_policy": "parallel" if parallel else "ordered_ready"}
     life = Life.begin(policy, numberOfInstances=3, enableConnectionPooler=True, enableLogicalBackup=True)
@@ -84,7 +84,7 @@ def test_back_as_it_was(parallel: bool) -> None:
 
 
 def test_members_that_run_already_stay_without_a_leader() -> None:
-    """The mark of the sleep is gone, and the operator has not heard of that yet."""
+    """The hibernation mark is removed, and the operator has not seen that yet."""
     asleep = claim("pgdata-acid-demo-0", "5Gi")
     asleep["metadata"] = {**asleep["metadata"], "annotations": {MARK: "true"}}
     assert plan([LEADER.but(state="starting"), REPLICA, REPLICA], extra=[asleep]).effects == ()

@@ -1,4 +1,4 @@
-"""A re-created cluster finds its claims: no empty member starts beside one that still has to come up with its data."""
+"""A recreated cluster reuses its claims. No empty member starts before a member that has data."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def state(kind: str, initialize: str) -> dict[str, Any]:
 
 
 def replicas(*members: Any, **around: Any) -> tuple[int | None, bool]:
-    """Replicas that are written (None: none), and whether data is waited for."""
+    """Return the written number of replicas or None, and whether the plan waits for data."""
     made = plan(members, **around)
     written = [
         step.manifest["spec"]["replicas"]
@@ -57,7 +57,7 @@ def test_it_grows_when_patroni_knows_the_cluster(kind: str) -> None:
     assert replicas(LEADER, **leading) == (3, False)
 
 
-def test_a_first_creation_is_not_held_up() -> None:
+def test_a_first_creation_is_not_blocked() -> None:
     """Claims appear one by one behind a StatefulSet that has its full size."""
     assert replicas(STARTING, **three(live=3, extra=claims(0))) == (None, False)
 

@@ -1,4 +1,4 @@
-"""A cluster that comes again on its kept volumes begins with the newest of them, or asks."""
+"""A cluster that is recreated on its kept volumes starts from the newest one, or asks the user."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni
     return plan_tear_down(observed(members, **around), configuration(**options), NOW).plan
 
 
-def test_it_is_handed_to_the_member_that_would_start_first() -> None:
+def test_the_leader_switches_over_to_the_member_that_would_start_first() -> None:
     made = deletion([REPLICA, LEADER])
     assert lines(made) == [
         f"{MARK} (acid-demo-1 was the leader when the cluster was deleted, and the volumes stay)",
@@ -45,7 +45,7 @@ def test_it_is_handed_to_the_member_that_would_start_first() -> None:
 
 
 def test_patroni_is_asked_once_and_with_the_password_of_its_api() -> None:
-    """A refusal does not keep the cluster forever."""
+    """A refusal does not block the deletion forever."""
     assert effects(deletion([REPLICA, LEADER], extra=claims(0, 1, member_1="1"))) == ["delete StatefulSet/acid-demo"]
     seen = observed([REPLICA, LEADER], metadata=deleted(), extra=claims(0, 1))
     (password,) = plan_tear_down(seen, configuration(**KEEP), NOW).target.patroni
@@ -74,7 +74,7 @@ def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
     ],
     ids=["member 0 leads", "the volumes go", "no healthy leader", "unknown"],
 )
-def test_otherwise_it_is_deleted_as_ever(members: list[One], around: dict[str, Any]) -> None:
+def test_otherwise_the_cluster_is_deleted_as_usual(members: list[One], around: dict[str, Any]) -> None:
     assert effects(deletion(members, **around)) == ["delete StatefulSet/acid-demo"]
 
 
@@ -106,7 +106,7 @@ def test_a_new_cluster_of_the_name_asks_before_rows_are_lost(extra: Any, why: st
     assert effects(none, "pods") == ["create StatefulSet/acid-demo"]
 
 
-def test_members_that_run_are_not_asked_about() -> None:
+def test_running_members_need_no_confirmation() -> None:
     """Patroni's state already names the leader."""
     made = plan([LEADER, REPLICA], extra=claims(0, 1, member_1="3"), without=["StatefulSet/acid-demo"])
     assert effects(made, "pods") == ["create StatefulSet/acid-demo"]

@@ -1,4 +1,4 @@
-"""A key that leaves the manifest leaves Patroni; one that a user set stays (spec lifecycle W-14)."""
+"""A key removed from the manifest is removed from Patroni. A key that a user set stays (spec lifecycle W-14)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_a_dropped_key_is_removed_and_then_forgotten() -> None:
     assert record(make_cluster([LEADER, REPLICA], spec={}, was=was, dynamic=gone)) is None
 
 
-def test_while_patroni_is_silent_nothing_is_forgotten() -> None:
+def test_nothing_is_forgotten_while_patroni_is_unreachable() -> None:
     made = plan([LEADER, REPLICA], spec={}, was=parameters(work_mem="8MB"), patroni="no route to host")
     assert patches(made) == []
     (write,) = [step for step in made.steps if isinstance(step, Apply)]

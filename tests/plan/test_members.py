@@ -1,4 +1,4 @@
-"""Dynamic configuration, restarts, pods recreated: in this order, one at a time."""
+"""Changes run one at a time, in this order: dynamic configuration, restarts, recreated pods."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def members(*found: One, **around: Any) -> list[str]:
     return lines(plan(found, **around), *MEMBERS)
 
 
-def test_only_what_differs_is_sent() -> None:
+def test_only_differences_are_sent() -> None:
     made = plan([LEADER, REPLICA], spec=WORK_MEM, was={})
     assert lines(made, *MEMBERS) == [
         "patch dynamic configuration (postgresql.parameters.work_mem) (the values differ from the manifest)",
@@ -50,7 +50,7 @@ def test_unknown_configuration_is_not_written() -> None:
     assert members(LEADER, REPLICA, spec=WORK_MEM, was={}, patroni="no answer") == []
 
 
-def test_configuration_before_restart_before_roll() -> None:
+def test_configuration_before_restart_before_rolling_update() -> None:
     waiting = (LEADER.but(pending=MORE), REPLICA.but(pending=MORE, template=PREVIOUS))
     assert members(*waiting, spec=WORK_MEM, was={})[0].startswith("patch dynamic configuration ")
     # The replica's pod is recreated anyway. The leader's restart waits until it is back.
@@ -97,7 +97,7 @@ def test_a_decrease_follows_the_rolling_update() -> None:
     assert members(REPLICA.but(**less), LEADER.but(**less))[0].startswith("restart PostgreSQL in acid-demo-1 ")
 
 
-def test_replicas_take_over_a_decrease_a_minute_after_their_primary() -> None:
+def test_replicas_apply_a_decrease_a_minute_after_their_primary() -> None:
     """Otherwise they would repeatedly start with the previous value."""
     replica = REPLICA.but(pending=LESS)
 
@@ -144,7 +144,7 @@ def test_no_healthy_pod_is_recreated_while_a_restart_is_pending() -> None:
     ]
 
 
-def test_at_most_one_thing_that_a_client_notices() -> None:
+def test_at_most_one_step_is_visible_to_clients() -> None:
     """This holds even for urgent work."""
     stale = {"template": PREVIOUS, "pending": MORE}
     for found in (

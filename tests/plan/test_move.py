@@ -1,4 +1,4 @@
-"""New volumes for all members, one after another: a copy less at most, the primary last."""
+"""Members move to new volumes one at a time, with the primary last. At most one copy is missing."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def write(phase: str, message: str) -> str:
     return f"set the phase to {phase} on PostgresOperation/wish ({message})"
 
 
-def test_a_replica_gives_its_volume_up_first() -> None:
+def test_a_replica_moves_first() -> None:
     old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow")]
     expected = [
         write("Running", f"{ONE} gets a new volume and copies the data"),
@@ -101,7 +101,7 @@ def test_no_volume_is_deleted_before_the_statefulset_has_the_new_template() -> N
     assert steps([LEADER, REPLICA], *old, was=previous, size="5Gi", storageClass="fast") == waits
 
 
-def test_a_volume_that_cannot_be_provisioned_is_given_up_before_others() -> None:
+def test_a_volume_that_cannot_be_provisioned_is_deleted_before_others() -> None:
     """The manifest was corrected meanwhile, so the volumes that were made before differ, too."""
     made = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "fast"), claim("acid-demo-2", "5Gi", "fast")]
     begun = {**BEGUN, "steps": [{"name": f"move {ONE}"}, {"name": "move acid-demo-2"}]}
@@ -109,7 +109,7 @@ def test_a_volume_that_cannot_be_provisioned_is_given_up_before_others() -> None
     assert f"delete PersistentVolumeClaim/pgdata-acid-demo-2 {ASKED}" in lines_of_two
 
 
-def test_a_cluster_that_falls_asleep_does_not_wait_for_it() -> None:
+def test_hibernation_does_not_wait_for_the_move() -> None:
     (refused,) = steps([LEADER], claim(ZERO, "5Gi", "slow"), desired=0)
     assert "Failed" in refused
 

@@ -20,7 +20,7 @@ def planned(options: dict[str, Any], **around: Any) -> list[str]:
     return lines(plan([LEADER], options=options, extra=[other], **around), "network policy")
 
 
-def test_it_is_made_on_request_and_removed_on_request() -> None:
+def test_the_policy_is_created_and_removed_on_request() -> None:
     assert planned(ON, had={}) == [f"create NetworkPolicy/acid-demo ({MISSING})"]
     assert planned(ON) == []
     assert planned({"enable_network_policies": False}, had=ON) == [
@@ -29,7 +29,7 @@ def test_it_is_made_on_request_and_removed_on_request() -> None:
     assert planned({}, had=ON) == [], "policies are not observed"
 
 
-def test_the_operator_never_keeps_itself_out() -> None:
+def test_the_operator_never_locks_itself_out() -> None:
     assert planned({"enable_network_policies": True}, had={}) == [
         "restrict network access to the cluster is held back: "
         "the operator runs outside a pod and would be locked out; add its addresses to network_policy_operators"

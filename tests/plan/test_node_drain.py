@@ -38,7 +38,7 @@ def test_a_replica_is_left_to_the_drain() -> None:
     assert departure([LEADER, REPLICA], ["a", "b"], ["b"]) == []
 
 
-def test_not_to_a_member_that_leaves_too() -> None:
+def test_no_switchover_to_a_member_on_another_draining_node() -> None:
     assert departure([LEADER, REPLICA, REPLICA.but(lag=16)], ["a", "b", "c"], ["a", "b"])[0].startswith(
         "switch over from acid-demo-0 to acid-demo-2 "
     )
@@ -56,14 +56,14 @@ def test_a_lagging_member_is_not_promoted() -> None:
     assert "no member can take over" in blocked
 
 
-def test_leaving_comes_before_a_rolling_update() -> None:
+def test_the_drain_precedes_a_rolling_update() -> None:
     made = departure([LEADER.but(template=PREVIOUS), REPLICA.but(template=PREVIOUS)], ["a", "b"], ["a"])
     assert [line for line in made if "recreate" in line] == []
     assert made[0].startswith("switch over")
 
 
-def test_leaving_comes_before_removing_a_member() -> None:
-    """Which may be refused for good. A member that is about to be removed is not promoted."""
+def test_the_drain_precedes_a_scale_down() -> None:
+    """The scale-down may be blocked permanently. A member that is about to be removed is not promoted."""
     around: dict[str, Any] = {"spec": {"numberOfInstances": 2}, "was": {"numberOfInstances": 3}}
     made = departure([LEADER, REPLICA.but(lag=16), REPLICA], ["a", "b", "c"], ["a"], **around)
     assert made[0].startswith("switch over from acid-demo-0 to acid-demo-1 ")
@@ -88,7 +88,7 @@ def test_a_rolling_update_does_not_switch_over_to_a_draining_node() -> None:
 
 
 @pytest.mark.parametrize("around", [{}, {"spec": {"numberOfInstances": 2}, "was": {"numberOfInstances": 3}}])
-def test_not_to_a_member_that_patroni_remembers_but_is_unreachable(around: dict[str, Any]) -> None:
+def test_no_switchover_to_an_unreachable_member_that_patroni_still_lists(around: dict[str, Any]) -> None:
     """It is named as streaming, without lag, for as long as its pod object exists."""
     made = make_cluster([REPLICA, REPLICA.but(lag=16), LEADER], **around)
     placed = tuple(replace(one, node="abc"[one.ordinal]) for one in made.observed.instances)
@@ -110,7 +110,7 @@ def test_not_to_a_member_that_patroni_remembers_but_is_unreachable(around: dict[
         ({"unschedulable": True}, {"master": "true"}, {}, {}),
     ],
 )
-def test_which_nodes_leave(
+def test_which_nodes_are_draining(
     spec: dict[str, Any], labels: dict[str, str], readiness: dict[str, str], why: dict[str, str]
 ) -> None:
     """Spec lifecycle 8.5."""
@@ -118,7 +118,7 @@ def test_which_nodes_leave(
     assert draining([decoding.decode(Node, msgspec.json.encode(body))], readiness) == why
 
 
-def test_a_node_that_is_not_heard_is_lost() -> None:
+def test_a_node_without_heartbeats_is_lost() -> None:
     ready = {"type": "Ready", "status": "True"}
     silent = {"type": "Ready", "status": "Unknown", "message": "Kubelet stopped posting node status."}
     bodies = [
@@ -129,7 +129,7 @@ def test_a_node_that_is_not_heard_is_lost() -> None:
 
 
 @pytest.mark.parametrize(("unhealthy", "healthy"), [(1, [True, False]), (0, [True, True])])
-def test_a_replica_on_a_lost_node_is_not_believed_and_a_leader_is(unhealthy: int, healthy: list[bool]) -> None:
+def test_a_replica_on_a_lost_node_is_distrusted_but_a_leader_is_trusted(unhealthy: int, healthy: list[bool]) -> None:
     """Patroni still lists the replica, and the leader renews its lock. The status names either one."""
     made = make_cluster([LEADER, REPLICA])
     placed = tuple(replace(one, node="ab"[one.ordinal]) for one in made.observed.instances)

@@ -45,7 +45,7 @@ def test_missing_or_edited_objects_are_restored(concern: str, child: str) -> Non
 
 
 def test_endpoints_come_before_the_service() -> None:
-    """Kubernetes would make them otherwise."""
+    """Otherwise Kubernetes would create them."""
     made = plan([], without="everything", options={"kubernetes_use_configmaps": False})
     assert effects(made, "endpoints", "services") == [
         "create Endpoints/acid-demo",
@@ -112,7 +112,7 @@ def test_an_owner_that_is_switched_off_leaves_patronis_objects() -> None:
     assert effects(again, "Patroni's objects") == []
 
 
-def test_a_child_on_its_way_out_is_left_alone() -> None:
+def test_a_terminating_child_is_left_alone() -> None:
     going = {
         "apiVersion": "v1",
         "kind": "Service",
@@ -136,8 +136,8 @@ def test_an_existing_secret_keeps_its_content() -> None:
     assert not any(isinstance(step, CreateSecret | Delete) for step in made.steps)
 
 
-def test_a_person_changed_a_password() -> None:
-    """The Secret is the truth."""
+def test_a_user_changed_a_password() -> None:
+    """The Secret's password wins."""
     theirs = {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -170,7 +170,7 @@ def test_difference() -> None:
     assert difference(applied(MANIFEST, edited=True), MANIFEST) == EDITED
 
 
-def test_what_a_server_owns_differently_is_learned_and_not_applied_forever() -> None:
+def test_different_ownership_on_the_server_is_learned_and_not_applied_forever() -> None:
     odd = applied(MANIFEST, edited=True)
     learned: dict[fingerprint.Learned, None] = {}
     fingerprint.learn(learned, odd.metadata.ownership, MANIFEST)
@@ -178,7 +178,7 @@ def test_what_a_server_owns_differently_is_learned_and_not_applied_forever() -> 
     assert difference(odd, {**MANIFEST, "spec": {"type": "LoadBalancer"}}, learned) == CHANGED
 
 
-def test_a_fault_of_one_concern_leaves_the_others() -> None:
+def test_a_fault_in_one_concern_does_not_block_the_others() -> None:
     made = plan([LEADER, REPLICA], options={"pod_service_account_definition": "{no"}, had={}, without=[BUDGET])
     assert [section.concern for section in made.sections if section.fault] == ["service account"]
     assert effects(made) == [f"create {BUDGET}"]

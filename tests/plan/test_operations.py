@@ -41,7 +41,7 @@ def test_every_action_of_the_api_can_be_carried_out() -> None:
     assert set(ACTIONS) == set(get_args(Action))
 
 
-def test_a_switchover_writes_down_who_leads_before_it_asks_patroni() -> None:
+def test_a_switchover_records_the_leader_before_it_calls_patroni() -> None:
     made = plan([LEADER, REPLICA], extra=[operation("Switchover")])
     assert lines(made, "operations") == [
         write("Running", f"switching over from {ZERO} to {ONE}"),
@@ -100,7 +100,7 @@ def test_a_stale_request_never_starts(why: str, said: str) -> None:
     assert told([REPLICA, LEADER], under_way) == [write("Succeeded", f"{ONE} is the leader")]
 
 
-def test_a_name_that_no_member_bears_fails_at_once() -> None:
+def test_an_unknown_member_name_fails_at_once() -> None:
     assert told([LEADER, REPLICA], operation("Switchover", to="x")) == [write("Failed", "there is no member x")]
     assert told([LEADER, REPLICA], operation("Rebuild", member="x")) == [write("Failed", "there is no member x")]
 
@@ -110,7 +110,7 @@ def test_a_failover_is_refused_while_a_leader_is_healthy() -> None:
     assert told([LEADER, REPLICA], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 
 
-def test_a_failover_gives_a_cluster_without_leader_to_the_member_that_is_named() -> None:
+def test_a_failover_promotes_the_named_member_of_a_leaderless_cluster() -> None:
     assert told([REPLICA, REPLICA], operation("Failover", to=ONE)) == [
         write("Running", f"promoting {ONE}"),
         f"fail over to {ONE} (requested by PostgresOperation wish)",
@@ -153,7 +153,7 @@ def test_a_restart_waits_for_the_others_to_be_healthy() -> None:
     ]
 
 
-def test_a_reload_is_done_before_it_is_written_down() -> None:
+def test_a_reload_runs_before_it_is_recorded() -> None:
     assert told([LEADER, REPLICA], operation("Reload", member=ZERO)) == [
         f"reload {ZERO} (requested by PostgresOperation wish)",
         write("Succeeded", f"reloaded: {ZERO}"),
@@ -173,7 +173,7 @@ def test_a_rebuild_needs_a_healthy_leader_and_never_takes_the_leader() -> None:
     ]
 
 
-def test_a_rebuild_is_over_when_postgresql_has_restarted_and_streams() -> None:
+def test_a_rebuild_ends_when_postgresql_has_restarted_and_streams() -> None:
     request = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
     copying = REPLICA.but(state="creating replica")
     assert told([LEADER, copying], request) == [write("Running", f"{ONE} copies the data: creating replica")]
@@ -220,7 +220,7 @@ def test_one_operation_at_a_time_the_oldest_first() -> None:
         operation("Upgrade", "early", to="18", status=running("check", member=ZERO)),
     ],
 )
-def test_a_failover_does_not_wait_for_what_needs_a_leader_itself(first: Mapping[str, Any]) -> None:
+def test_a_failover_does_not_wait_for_an_operation_that_needs_a_leader(first: Mapping[str, Any]) -> None:
     """Each would wait for the other, and no client could write."""
     copying = REPLICA.but(state="creating replica")
     assert told([REPLICA, REPLICA, copying], first, operation("Failover", "late", to=ONE)) == [
@@ -231,7 +231,7 @@ def test_a_failover_does_not_wait_for_what_needs_a_leader_itself(first: Mapping[
 
 
 @pytest.mark.parametrize("action", ["Upgrade", "Revert", "Restore"])
-def test_a_failover_waits_while_the_data_are_exchanged(action: str) -> None:
+def test_a_failover_waits_while_the_data_is_swapped(action: str) -> None:
     """Patroni is paused then, and an interim leader would accept writes that are later discarded."""
     before = {"member": ZERO, "version": "18", "identifier": "7"}
     names = {"Upgrade": "check", "Revert": "the former data lead", "Restore": "restore beside the present data"}
@@ -241,7 +241,7 @@ def test_a_failover_waits_while_the_data_are_exchanged(action: str) -> None:
     assert not any("fail over" in line for line in made)
 
 
-def test_what_waits_for_approval_blocks_nothing() -> None:
+def test_an_operation_that_waits_for_approval_blocks_nothing() -> None:
     requests = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early", approved=False)]
     assert told([LEADER, REPLICA], *requests) == [
         write("Pending", "waits for approval: set spec.approved to true", "early"),
@@ -250,14 +250,14 @@ def test_what_waits_for_approval_blocks_nothing() -> None:
     ]
 
 
-def test_the_planner_restarts_nothing_beside_a_switchover() -> None:
+def test_the_planner_restarts_nothing_during_a_switchover() -> None:
     pending = REPLICA.but(pending=(("max_connections", "100", "200"),))
     assert "restart PostgreSQL" in "".join(lines(plan([LEADER, pending]), "restarts"))
     made = plan([LEADER, pending, REPLICA], extra=[operation("Switchover")])
     assert lines(made, "restarts", "rolling update") == []
 
 
-def test_no_other_copy_goes_in_the_pass_in_which_one_is_recreated() -> None:
+def test_no_other_copy_is_removed_in_a_pass_that_recreates_one() -> None:
     """All members appear healthy then."""
     old = REPLICA.but(template=PREVIOUS)
     assert "recreate" in "".join(lines(plan([LEADER, REPLICA, old]), "rolling update"))
@@ -287,7 +287,7 @@ def test_finished_operations_are_kept_by_number_and_age() -> None:
     assert told([LEADER, REPLICA], old) == ["delete PostgresOperation/wish (its retention period is over)"]
 
 
-def test_an_action_of_a_newer_release_fails_with_what_is_known() -> None:
+def test_an_unknown_action_fails_with_the_known_ones() -> None:
     (line,) = told([LEADER, REPLICA], operation("Teleport"))
     assert "this release of pgherd knows no action Teleport; it knows Switchover" in line
 
@@ -296,11 +296,11 @@ PREVIOUS_BACKUP = {"backup": "2026-03-02T01:00:09Z", "since": "2026-02-25T01:00:
 
 
 def archiving(**facts: Any) -> list[Any]:
-    """A leader that says so about its archive, and a replica."""
+    """Return a leader that reports this archive status, and a replica."""
     return [LEADER.but(tags={"archive": {**PREVIOUS_BACKUP, **facts}}), REPLICA]
 
 
-def test_a_backup_is_asked_of_a_replica() -> None:
+def test_a_backup_is_requested_from_a_replica() -> None:
     assert told(archiving(), operation("Backup")) == [
         write("Running", f"{ONE} is taking a full base backup"),
         f"take a full base backup in {ONE} (requested by PostgresOperation wish)",
@@ -313,7 +313,7 @@ def test_a_backup_without_an_archive_is_refused() -> None:
     assert told([LEADER, REPLICA], operation("Backup")) == [write("Failed", expected)]
 
 
-def test_a_backup_says_how_far_it_is() -> None:
+def test_a_backup_reports_its_progress() -> None:
     begun = running("base backup", "11:59:00", backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
     (line,) = told(archiving(wanted=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
     assert line == write("Running", f"{ONE} is taking a full base backup: storing base_1: 20 %")

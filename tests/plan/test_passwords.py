@@ -36,7 +36,7 @@ def refused(*members: One, because: Unknown = REFUSED, **around: Any) -> tuple[C
     return seen, plan_cluster(seen)
 
 
-def test_a_superuser_who_is_refused_gets_the_password_of_the_secret_and_pods_restart_with_it() -> None:
+def test_a_refused_superuser_gets_the_password_of_the_secret_and_pods_restart_with_it() -> None:
     seen, made = refused()
     assert effects(made) == ["set the password of role/postgres in Pod/acid-demo-0", *FLAGS]
     step = next(step for step in made.steps if isinstance(step, SetSuperuserPassword))
@@ -80,7 +80,7 @@ def test_a_rotated_superuser_is_a_role_of_its_own() -> None:
     assert effects(plan_cluster(seen)) == []
 
 
-def test_a_lost_secret_is_made_first_and_no_unsaved_password_is_used() -> None:
+def test_a_lost_secret_is_created_first_and_no_unsaved_password_is_used() -> None:
     seen = make_cluster([LEADER, REPLICA], without=[SUPERUSER])
     assert superuser_address(seen.observed, seen.context) is None
     assert effects(plan_cluster(seen)) == [f"create {SUPERUSER}"]
@@ -113,7 +113,7 @@ def test_pods_are_marked_before_the_password_that_they_replicate_with_changes(pa
 
 
 def test_no_pod_is_recreated_before_the_database_has_the_password_that_it_starts_with() -> None:
-    """PostgreSQL may refuse the change; one replica after the other would be lost."""
+    """PostgreSQL may refuse the change, and the replicas would then fail one by one."""
     marked = [LEADER.but(flagged=True), REPLICA.but(flagged=True)]
     assert any(
         "recreate Pod/acid-demo-1" in line and "is held back: a new pod could not log in" in line
@@ -122,5 +122,5 @@ def test_no_pod_is_recreated_before_the_database_has_the_password_that_it_starts
     assert any(line.startswith("recreate Pod/acid-demo-1 ") for line in replication(PASSWORD, marked))
 
 
-def test_a_password_that_fits_marks_nothing() -> None:
+def test_a_matching_password_marks_nothing() -> None:
     assert replication(PASSWORD) == []

@@ -33,7 +33,7 @@ def test_a_deletion_waits_for_the_same_rights() -> None:
     assert effects(plan_tear_down(seen, configuration(), now).plan) == []
 
 
-def test_event_streams_that_may_not_be_seen_are_a_named_gap() -> None:
+def test_unreadable_event_streams_are_reported() -> None:
     world = make_cluster([LEADER, REPLICA], spec=STREAMS)
     made = plan_cluster(replace(world, observed=replace(world.observed, unread={"FabricEventStream": WHY})))
     assert lines(made, "event streams") == [

@@ -68,7 +68,7 @@ def test_approval_follows_once_the_database_has_the_verifier() -> None:
     ],
     ids=str,
 )
-def test_a_no_says_why(asked: PendingLogin, why: str) -> None:
+def test_a_refusal_gives_the_reason(asked: PendingLogin, why: str) -> None:
     assert answers(asked) == [f"answer {asked.user}: Denied on CertificateSigningRequest/r1 ({why})"]
 
 

@@ -1,4 +1,4 @@
-"""How the StatefulSet is written: in place, or replaced with its pods orphaned, and never with a pod ended."""
+"""The StatefulSet is updated in place, or replaced with its pods orphaned. No pod is stopped for it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_nothing_to_do() -> None:
     assert pods() == []
 
 
-def test_missing_is_made() -> None:
+def test_a_missing_statefulset_is_created() -> None:
     assert pods(without=["StatefulSet/acid-demo"]) == ["create StatefulSet/acid-demo (it does not exist)"]
 
 

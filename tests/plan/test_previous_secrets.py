@@ -1,4 +1,4 @@
-"""Secrets that a cluster had before a name template changed are found, also without the right to list Secrets."""
+"""Secrets from before a changed name template are found, even without permission to list Secrets."""
 
 from __future__ import annotations
 

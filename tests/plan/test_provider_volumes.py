@@ -38,7 +38,7 @@ def test_each_members_volume_is_adjusted_once() -> None:
     ]
 
 
-def test_aws_is_left_to_work_for_half_a_minute() -> None:
+def test_aws_gets_half_a_minute_to_work() -> None:
     assert steps(FAST, claim(0, "5Gi", volume_asked="2026-03-02T11:59:50+00:00")) == [
         "wait (AWS is modifying the volume of pgdata-acid-demo-0)"
     ]

@@ -72,7 +72,7 @@ def test_an_up_to_date_publication_is_left_alone() -> None:
     )
 
 
-def test_other_tables_or_kinds_of_change_are_put_right() -> None:
+def test_wrong_tables_or_operations_are_corrected() -> None:
     expected = AlterPublication(
         reason="it does not match spec.streams",
         database="foo",
@@ -121,7 +121,7 @@ def test_a_slot_is_created_after_its_publication() -> None:
     assert slots(NOT_ASKED) == SLOT, "everything was as wanted at the last look"
 
 
-def test_slot_without_a_consumer_is_not_made() -> None:
+def test_a_slot_without_a_consumer_is_not_created() -> None:
     there = catalogs(foo=Contents(None, {NAME: PublicationFacts(ORDERS, BOTH)}))
     assert slots(there, installed=False) is None
     assert slots(NOT_ASKED, options={"enable_database_access": False}) is None
@@ -138,7 +138,7 @@ def test_a_slot_is_removed_after_its_publication() -> None:
         assert in_time(now, gone, {"slots": SLOT}) == patch
 
 
-def test_slots_of_a_person_do_not_wait() -> None:
+def test_slots_of_a_user_do_not_wait() -> None:
     mine = {"cdc": {"type": "physical"}}
     assert slots(Unknown("no route to host"), spec={"patroni": {"slots": mine}}) == mine
 

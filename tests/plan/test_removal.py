@@ -28,7 +28,7 @@ def gone(spec: dict[str, Any]) -> Left:
     return left(replace(make_cluster([LEADER], spec=spec).context, declared=DECLARED))
 
 
-def test_only_what_was_named_and_is_named_no_more() -> None:
+def test_only_previously_declared_objects_are_removed() -> None:
     assert gone({}) == Left()
     assert gone(DROP) == Left(roles=DECLARED.roles, databases=DECLARED.databases)
     assert gone({**DROP, "users": {"app": []}, "preparedDatabases": {"shop": {}}}) == Left()
@@ -76,7 +76,7 @@ def removed(**facts: Any) -> list[str]:
         ({"teams": Teams(doubts=("the Teams API does not answer",))}, "the Teams API does not answer"),
     ],
 )
-def test_no_role_goes_while_its_other_sources_are_unknown(facts: dict[str, Any], why: str) -> None:
+def test_no_role_is_removed_while_its_other_sources_are_unknown(facts: dict[str, Any], why: str) -> None:
     assert removed() == ["alter role/app: NOLOGIN"]
     assert removed(**facts) == [f"remove roles that left the manifest is held back: {why}"]
 

@@ -1,4 +1,4 @@
-"""Whose PostgreSQL restarts first."""
+"""The order in which members restart PostgreSQL."""
 
 from __future__ import annotations
 
@@ -68,8 +68,8 @@ def test_leftover_decrease_on_replicas() -> None:
     assert order(None, (DOWN,), None) == ["db-1"]
 
 
-def test_a_replica_whose_rest_is_a_decrease_waits_for_its_primary() -> None:
-    """A mixture: the replica was restarted for all but the decrease, which it takes over only after its primary."""
+def test_a_replica_with_only_a_decrease_pending_waits_for_its_primary() -> None:
+    """The replica has applied all other changes. It applies the decrease only after its primary."""
     assert order((DOWN, OTHER), (DOWN,)) == ["db-0", "db-1"]
     assert order((DOWN, OTHER), (DOWN,), (DOWN, OTHER)) == ["db-2", "db-0", "db-1"]
 
@@ -78,7 +78,7 @@ def test_old_patroni_gives_no_reason() -> None:
     assert order((), ()) == ["db-1", "db-0"]
 
 
-def test_a_standby_cluster_is_not_restarted_for_what_its_source_decides() -> None:
+def test_a_standby_cluster_is_not_restarted_for_values_from_its_source() -> None:
     """It starts with its source's larger value, still pending, and would be restarted repeatedly."""
     assert order((DOWN,), (DOWN, DOWN_TOO), leader=MemberRole.STANDBY_LEADER) == []
     assert order((DOWN,), (UP,), (DOWN, OTHER), leader=MemberRole.STANDBY_LEADER) == ["db-1", "db-2"]

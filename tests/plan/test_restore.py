@@ -1,4 +1,4 @@
-"""A cluster that is restored in place: what begins it, and how its steps are seen. It is noon (``NOW``)."""
+"""In-place restores: their start and the reporting of their steps. It is noon (``NOW``)."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ DOWN = REPLICA.but(state="start failed", tags={"start_failed": "no such library"
 FIND, ALONE, LEADS = "find the member with the last rows", "restore while no server runs", "the restored data lead"
 
 
-def test_without_a_server_that_starts_the_member_with_the_last_rows_restores() -> None:
+def test_if_no_server_starts_the_member_with_the_latest_rows_restores() -> None:
     written, *asked = steps([DOWN, DOWN])
     assert "Running" in written
     assert [line.partition(" (")[0] for line in asked] == [
@@ -64,7 +64,7 @@ def ends(member: One, wal: str) -> One:
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
 
 
-def test_without_a_container_that_runs_the_way_to_a_new_cluster_is_named() -> None:
+def test_without_a_running_container_a_restore_to_a_new_cluster_is_suggested() -> None:
     (written,) = steps([CRASHING.but(tags={"start_failed": "no such library"})])
     assert "Failed" in written
     assert "To fix: pgherd restore acid-demo --at" in written
@@ -77,7 +77,7 @@ def prepared(member: One, identifier: str = "8") -> One:
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report), "pgherd.io/former-data": json.dumps(kept)})
 
 
-def test_the_restored_data_lead_once_the_store_names_them() -> None:
+def test_the_restored_data_leads_once_the_dcs_names_it() -> None:
     written, named = steps([prepared(DOWN), DOWN], begun(FIND, ALONE))
     assert "Running" in written
     assert named.startswith("return to the data of PostgreSQL 18")
@@ -105,7 +105,7 @@ def test_a_member_that_does_not_answer_ends_the_restore() -> None:
 
 
 def test_a_spare_does_not_return_but_is_removed() -> None:
-    """Another member has these data, too, and perhaps more of them."""
+    """Another member has the same data, and possibly more."""
     spare = {"pgherd.io/former-data": json.dumps({"version": "18", "identifier": "7", "spare": "true"})}
     members = [REPLICA.but(annotations=spare), LEADER.but(annotations=KEPT)]
     returning = lines(plan(members, extra=[operation("Revert", NAME)]), "operations")
@@ -115,7 +115,7 @@ def test_a_spare_does_not_return_but_is_removed() -> None:
     assert any("acid-demo-0" in line for line in lines(plan(members, extra=[operation("Confirm", NAME)]), "operations"))
 
 
-def test_the_primary_restores_beside_the_data_that_serve() -> None:
+def test_the_primary_restores_next_to_the_live_data() -> None:
     written, started = steps([LEADER, REPLICA])
     assert "Running" in written
     assert started.startswith(f"restore the data of {TARGET_TIME} in {ZERO}, next to the current data, then swap them")
@@ -152,7 +152,7 @@ def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str,
     assert f"set the phase to {expected} " in steps(members, status)[0]
 
 
-def test_it_is_not_done_again_when_the_pod_that_restored_is_recreated() -> None:
+def test_the_restore_is_not_repeated_when_its_pod_is_recreated() -> None:
     """The report is lost with the pod. The next pod reports that it keeps the previous data."""
     status = begun(FIRST, SECOND, since="11:40:00")
     (written,) = steps([LEADER.but(annotations=KEPT), CRASHING], status)
@@ -160,7 +160,7 @@ def test_it_is_not_done_again_when_the_pod_that_restored_is_recreated() -> None:
     assert "Succeeded" in steps([LEADER.but(annotations=KEPT), REPLICA], status)[0]
 
 
-def test_the_pause_ends_when_the_member_is_lost_that_was_exchanging() -> None:
+def test_the_pause_ends_when_the_member_that_swaps_the_data_is_lost() -> None:
     """The others have every committed row; none is promoted while Patroni is paused."""
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
     assert steps([lost, REPLICA], begun(FIRST, SECOND, since="11:40:00"), paused=True)[0].startswith(
@@ -168,8 +168,8 @@ def test_the_pause_ends_when_the_member_is_lost_that_was_exchanging() -> None:
     )
 
 
-def test_only_a_person_ends_the_way_back_of_a_restore() -> None:
-    """An upgrade of long ago says nothing about data that are kept since yesterday."""
+def test_only_a_user_can_discard_the_data_from_before_a_restore() -> None:
+    """An old upgrade must not expire data that has been kept only since yesterday."""
     upgraded = {"annotations": {"last-major-upgrade-success": "2026-01-01T00:00:00Z"}}
     members = [LEADER, REPLICA.but(annotations=KEPT)]
     assert (
@@ -184,7 +184,7 @@ def test_only_a_person_ends_the_way_back_of_a_restore() -> None:
     assert "confirm" in line
 
 
-def test_going_back_is_over_when_the_data_are_in_their_place() -> None:
+def test_a_rollback_ends_when_the_previous_data_is_in_place() -> None:
     before = {"member": ZERO, "version": "18", "identifier": "7"}
     running = {
         "name": "the former data lead",

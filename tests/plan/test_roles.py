@@ -1,4 +1,4 @@
-"""The role map, and what it asks of the catalogs."""
+"""The desired roles, and the steps that they need in the catalogs."""
 
 from __future__ import annotations
 
@@ -70,14 +70,14 @@ def test_role_map_of_the_minimal_cluster() -> None:
 
 
 @pytest.mark.parametrize("name", ["postgres", "standby", "admin", "cron_admin"])
-def test_names_of_the_system_are_not_for_the_manifest(name: str) -> None:
+def test_system_role_names_are_refused_in_the_manifest(name: str) -> None:
     found = desired_roles(context({"users": {name: ["superuser"]}, "databases": {}}))
     assert set(found.roles) == {"postgres", "standby"}
     assert "SUPERUSER" not in found.roles["standby"].flags
 
 
 @pytest.mark.parametrize("name", ["Foo", "foo-", "-foo", "a..b", ".a", "a b", "a.b-", 'we"ird', "x" * 64, "ä"])
-def test_a_bad_name_leaves_only_itself_out(name: str) -> None:
+def test_a_bad_name_skips_only_its_role(name: str) -> None:
     found = desired_roles(context({"users": {name: [], "good.name-1_2": []}}))
     assert [fault.path for fault in found.faults] == [f"spec.users.{name}"]
     assert found.faults[0].fix
@@ -179,7 +179,7 @@ def test_missing_role_is_created() -> None:
     ]
 
 
-def test_role_as_it_should_be_gives_nothing() -> None:
+def test_an_up_to_date_role_needs_no_step() -> None:
     more = replace(FOO_THERE, flags=FOO_THERE.flags | {"CREATEDB"}, settings={"work_mem": "1GB"})
     assert list(role_changes(one(FOO), catalogs(FOO_THERE))) == []
     assert list(role_changes(one(FOO), catalogs(more))) == []
@@ -199,7 +199,7 @@ def test_role_without_known_password_is_left_alone() -> None:
         (VERIFIER, True, MD5, "passwords are to be stored as md5"),
     ],
 )
-def test_password_is_put_right(verifier: Verifier | None, fits: bool, method: str, reason: str) -> None:
+def test_a_wrong_password_is_corrected(verifier: Verifier | None, fits: bool, method: str, reason: str) -> None:
     known = replace(FOO_THERE, verifier=verifier, password_fits=fits)
     assert list(role_changes(one(FOO, method), catalogs(known))) == [
         AlterRole(reason=reason, role="foo", flags=(), password=PASSWORD, method=method)
@@ -245,7 +245,7 @@ def test_administrator() -> None:
     ]
 
 
-def test_membership_unties_a_circle_first() -> None:
+def test_a_circular_membership_is_revoked_first() -> None:
     desired = one(replace(FOO, member_of=("admin",), admin="admin"))
     around = replace(ADMIN, member_of=(Membership("foo", admin=True),))
     assert list(role_changes(desired, catalogs(FOO_THERE, around))) == [
@@ -258,7 +258,7 @@ def test_membership_unties_a_circle_first() -> None:
     ]
 
 
-def test_longer_circles_are_not_tried() -> None:
+def test_longer_cycles_are_not_attempted() -> None:
     inside = replace(FOO_THERE, member_of=(Membership("team"),), inside=frozenset({"admin"}))
     assert list(role_changes(one(replace(FOO, admin="admin")), catalogs(inside, ADMIN))) == []
     around = replace(ADMIN, member_of=(Membership("team"),), inside=frozenset({"foo"}))
@@ -271,7 +271,7 @@ def test_longer_circles_are_not_tried() -> None:
     ]
 
 
-def test_membership_in_what_does_not_exist_is_reported() -> None:
+def test_membership_in_a_missing_role_is_reported() -> None:
     desired = one(replace(FOO, member_of=("ghost",)))
     assert list(role_changes(desired, catalogs(FOO_THERE))) == [
         Blocked("make role/foo member of role/ghost", "role ghost does not exist", read_again=True)

@@ -40,7 +40,7 @@ def rolling(*members: One, **around: Any) -> list[str]:
     return lines(plan(members, **around), *MEMBERS)
 
 
-def test_a_pod_that_is_recreated_later_tells_what_changed() -> None:
+def test_a_pod_that_is_recreated_later_reports_the_change() -> None:
     """The StatefulSet keeps it while pods of the previous template remain."""
     before, after = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))
     first = make_cluster([LEADER, REPLICA], spec=after, was=before)
@@ -65,7 +65,7 @@ def test_replicas_first_by_ordinal() -> None:
     ]
 
 
-def test_leader_last_and_only_after_handing_over() -> None:
+def test_the_leader_is_last_and_switches_over_first() -> None:
     assert rolling(LEADER.but(**OLD), REPLICA, REPLICA.but(lag=16)) == [
         "switch over from acid-demo-0 to acid-demo-1 "
         "(acid-demo-0 is the leader and must be recreated: the pod template changed)",
@@ -80,7 +80,7 @@ def test_previous_leader_is_recreated_as_a_replica() -> None:
 STRICT: dict[str, Any] = {"spec": {"patroni": {"synchronous_mode": True, "synchronous_mode_strict": True}}}
 
 
-def test_the_only_standby_of_a_strict_cluster_costs_all_writes_meanwhile() -> None:
+def test_restarting_the_only_standby_of_a_strict_cluster_pauses_all_writes() -> None:
     """PostgreSQL commits nothing until it is back. The plan reports this, for a new pod and for a restart."""
     stops = "restart of the only standby: writes wait for it (synchronous_mode_strict)"
     pending = (("max_connections", "100", "200"),)
@@ -125,7 +125,7 @@ def test_one_member_is_recreated_in_place() -> None:
     ids=str,
 )
 def test_no_healthy_copy_is_removed_while_another_is_unhealthy(other: One, why: str | None) -> None:
-    """An outdated unhealthy one goes itself; in all other cases the healthy ones stay."""
+    """An outdated unhealthy pod is recreated. In all other cases, the healthy ones stay."""
     told = rolling(LEADER.but(**OLD), REPLICA.but(**OLD), other, spec={"numberOfInstances": 3})
     if why is None:
         assert told == ["recreate Pod/acid-demo-2 (the pod template changed)", GO_ON]
@@ -136,7 +136,7 @@ def test_no_healthy_copy_is_removed_while_another_is_unhealthy(other: One, why: 
 
 
 def test_an_unhealthy_leader_keeps_the_only_healthy_copy() -> None:
-    """Even when the leader is outdated too: it may hold rows that the replica has not."""
+    """This holds even if the leader is outdated too, because it may have rows that the replica lacks."""
     assert rolling(LEADER.but(state="starting", **OLD), REPLICA.but(**OLD)) == [
         GO_ON,
         "recreate Pod/acid-demo-1 (the pod template changed) is held back: acid-demo-0 is not healthy",
@@ -155,7 +155,7 @@ def test_without_a_leader_no_healthy_copy_is_removed() -> None:
     ]
 
 
-def test_a_stuck_roll_is_repaired_by_a_corrected_template() -> None:
+def test_a_stuck_rolling_update_is_repaired_by_a_corrected_template() -> None:
     """The replica that came up broken is outdated again, and is recreated although it is unhealthy."""
     broken = CRASHING.but(**OLD)
     assert rolling(LEADER, broken) == ["recreate Pod/acid-demo-1 (the pod template changed)", GO_ON]
@@ -219,7 +219,7 @@ def test_standby_cluster_switches_over_in_any_synchronous_mode() -> None:
     assert told[0].startswith("switch over from acid-demo-0 to acid-demo-1 ")
 
 
-def test_flag_of_a_person() -> None:
+def test_a_flag_set_by_a_user() -> None:
     assert rolling(LEADER, REPLICA.but(flagged=True)) == [
         "recreate Pod/acid-demo-1 (it carries the rolling update flag)",
         GO_ON,
@@ -233,7 +233,7 @@ def test_image_unless_lazy() -> None:
     assert rolling(LEADER, stale, options={"enable_lazy_spilo_upgrade": True}) == []
 
 
-def test_pods_of_another_operator_are_taken_as_they_are() -> None:
+def test_pods_of_another_operator_are_adopted_unchanged() -> None:
     assert rolling(LEADER.but(template=""), REPLICA.but(template="")) == []
 
 
@@ -248,7 +248,7 @@ def test_pods_of_another_operator_are_taken_as_they_are() -> None:
     ],
     ids=["not written", "not seen by its controller", "missing", "about to be replaced", "edited externally"],
 )
-def test_no_pod_is_recreated_before_its_new_template_is_in_force(around: dict[str, Any]) -> None:
+def test_no_pod_is_recreated_before_its_new_template_is_stored(around: dict[str, Any]) -> None:
     """It might come back from the old one, or not at all."""
     waits = ["wait (pods are recreated once the StatefulSet has the new template)"]
     assert rolling(LEADER.but(**OLD), REPLICA.but(**OLD), **around) == waits
@@ -301,8 +301,8 @@ def test_a_member_that_is_being_removed_is_awaited() -> None:
     ],
     ids=["at rest", "rolling update", "StatefulSet missing"],
 )
-def test_a_pod_that_only_bears_the_label_is_no_member(members: list[One], around: dict[str, Any]) -> None:
-    """It is not waited for, marked, recreated or counted: ``cluster-name`` may stand on a pod of an application."""
+def test_a_pod_that_only_has_the_label_is_not_a_member(members: list[One], around: dict[str, Any]) -> None:
+    """It is not awaited, marked, recreated or counted. An application's pod may have the label ``cluster-name``."""
     labels = {"cluster-name": "acid-demo", "app": "shop"}
     stranger = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shop-7", "labels": labels}}
     assert lines(plan(members, extra=[stranger], **around)) == lines(plan(members, **around))

@@ -1,4 +1,4 @@
-"""Rotation of passwords, told as the forecast of a cluster to which time happens. It begins on 2 March 2026 at noon."""
+"""Password rotation, tested with the forecast as time passes. It starts on 2 March 2026 at noon."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def previous(name: str, **more: Any) -> RoleFacts:
     return RoleFacts(name, frozenset({"LOGIN", "INHERIT"}), member_of=(Membership("app"),), **more)
 
 
-def test_the_database_lets_a_new_login_in_before_the_secret_names_it() -> None:
+def test_the_database_accepts_a_new_login_before_the_secret_names_it() -> None:
     world = running(BY_LOGIN)
     assert secret(world) == {"username": "app", "nextRotation": "2026-05-31T12:00:00Z"}
     has(world, replace(world.observed.catalogs.roles["app"], settings={"work_mem": "8MB"}))  # type: ignore[union-attr]
@@ -146,7 +146,7 @@ def test_zalando_rotation_dates_are_kept_and_a_shorter_interval_moves_them() -> 
     assert [step.partition("T12:")[0] for step in happens(world)] == ["set the next rotation to 2026-06-03"]
 
 
-def test_a_role_that_rotates_no_more_gets_its_own_name_back() -> None:
+def test_a_role_that_no_longer_rotates_gets_its_own_name_back() -> None:
     world = running({})
     write(world, username="app260101", nextRotation="2026-04-01T00:00:00Z")
     has(world, previous("app260101"))
@@ -186,7 +186,7 @@ def test_a_role_that_never_rotated_has_no_previous_logins() -> None:
     assert happens(world) == []
 
 
-def test_a_login_whose_name_is_taken_or_too_long_is_not_made() -> None:
+def test_a_login_whose_name_is_taken_or_too_long_is_not_created() -> None:
     long = "a" * 58
     world = running({"users": {"app": [], "app260601": [], long: []}}, **ALL_ROLES)
     assert [step for step in happens(world, days=91) if "app2606" in step and "generate" in step] == [
@@ -219,7 +219,7 @@ def outcome(world: World) -> str:
     ],
     ids=str,
 )
-def test_a_person_rotates_at_once(spec: dict[str, Any], arguments: dict[str, str], expected: str) -> None:
+def test_a_manual_rotation_runs_at_once(spec: dict[str, Any], arguments: dict[str, str], expected: str) -> None:
     world = running(spec)
     ask(world, **arguments)
     happens(world)
@@ -234,7 +234,7 @@ def test_a_second_rotation_on_one_day_makes_another_login() -> None:
         assert secret(world)["username"] == login
 
 
-def test_an_operation_that_was_cut_off_begins_the_rotation_again_and_only_once() -> None:
+def test_an_interrupted_operation_restarts_the_rotation_exactly_once() -> None:
     world = running(BY_LOGIN)
     ask(world)
     written, draw = plan_cluster(world.cluster).effects
@@ -246,8 +246,8 @@ def test_an_operation_that_was_cut_off_begins_the_rotation_again_and_only_once()
 
 
 @pytest.mark.parametrize("spec", [BY_LOGIN, IN_PLACE, {"usersWithSecretRotation": ["postgres"]}], ids=str)
-def test_an_operator_that_dies_after_any_step_ends_where_one_that_lives_does(spec: dict[str, Any]) -> None:
-    """Statements of one step, and real servers, are the matter of ``tests/crash``."""
+def test_a_crash_after_any_step_gives_the_same_result(spec: dict[str, Any]) -> None:
+    """``tests/crash`` covers crashes within a step, on real servers."""
     role = next(iter(spec.values()))[0]
     total = len(happens(running(spec), days=91))
     for survived in range(1, total):

@@ -45,11 +45,11 @@ def scaling(*members: One, to: int, **around: Any) -> tuple[int | None, list[str
     return (writes[0] if writes else None), told
 
 
-def test_growing_is_done_at_once() -> None:
+def test_scaling_up_is_immediate() -> None:
     assert scaling(LEADER, to=5) == (5, [])
 
 
-def test_growing_is_done_blind() -> None:
+def test_scaling_up_needs_no_member_status() -> None:
     assert scaling(LEADER, to=5, patroni="no answer") == (5, [])
 
 
@@ -111,7 +111,7 @@ def test_a_synchronous_standby_that_is_removed_too_does_not_block_the_scale_down
     assert scaling(CRASHING, LEADER, SYNC, **around)[0] != 2
 
 
-def test_the_last_standby_of_a_cluster_that_must_not_commit_alone_stays() -> None:
+def test_the_last_standby_of_a_strictly_synchronous_cluster_stays() -> None:
     """All writes would wait forever."""
     strict = {"patroni": {"synchronous_mode": True, "synchronous_mode_strict": True}}
     assert scaling(LEADER, SYNC, to=1, spec=strict, dynamic=strict["patroni"]) == (
@@ -125,7 +125,7 @@ def test_the_last_standby_of_a_cluster_that_must_not_commit_alone_stays() -> Non
 
 
 def test_no_member_is_removed_while_the_mode_of_replication_is_not_known() -> None:
-    """Patroni told the members, and not its configuration. All writes may wait for the one that would go."""
+    """Patroni reported its members but not its configuration. All writes may depend on the member to be removed."""
     cluster = make_cluster([LEADER, SYNC], spec={"numberOfInstances": 1}, was={"numberOfInstances": 2})
     patroni = replace(cluster.observed.patroni, dynamic=Unknown("no answer"))  # type: ignore[type-var]
     made = plan_cluster(replace(cluster, observed=replace(cluster.observed, patroni=patroni)))
@@ -133,7 +133,7 @@ def test_no_member_is_removed_while_the_mode_of_replication_is_not_known() -> No
     assert held == "scale from 2 to 1 is held back: cannot read from Patroni whether synchronous_mode_strict is on"
 
 
-def test_a_patroni_that_calls_all_of_them_running_is_believed() -> None:
+def test_a_patroni_that_reports_all_members_as_running_is_trusted() -> None:
     old = REPLICA.but(state="running", annotations={"status": '{"state":"running","version":"2.1.7"}'})
     assert "switch over from acid-demo-1 to acid-demo-0" in scaling(old, LEADER, to=1)[1][0]
 
@@ -195,7 +195,7 @@ def test_no_member_is_removed_in_doubt(members: list[One], patroni: str, why: st
     ],
 )
 def test_the_last_copy_outlives_its_members(to: int, options: dict[str, Any], claims: str) -> None:
-    """Kubernetes takes the claims of removed members along, where the configuration says so: never all of them."""
+    """If configured, Kubernetes deletes the claims of removed members. It must never delete all of them."""
     had = {"persistent_volume_claim_retention_policy": {"when_scaled": "delete"}}
     around: dict[str, Any] = {"was": {"numberOfInstances": 2}, "had": had, "options": {**had, **options}}
     made = plan([LEADER, REPLICA], spec={"numberOfInstances": to}, **around)
@@ -227,7 +227,7 @@ def test_bounds_of_the_configuration() -> None:
 
 
 def test_a_user_scaled_the_statefulset() -> None:
-    """kubectl scale takes the field over; it is taken back, downwards with the same care."""
+    """kubectl scale takes over the field. The operator reverts it, and scales down with the usual checks."""
     made = {"edited": ["StatefulSet/acid-demo"], "at": 1}
     assert scaling(LEADER, REPLICA, STARTING, to=1, live=3, **made) == (2, [LESS, FIRST])
     assert scaling(REPLICA, REPLICA, LEADER, to=1, live=3, **made)[0] == 3
@@ -235,7 +235,7 @@ def test_a_user_scaled_the_statefulset() -> None:
 
 
 def test_no_other_copy_is_removed_in_the_meantime() -> None:
-    """While the cluster shrinks, no healthy pod is recreated; a unhealthy one is."""
+    """While the cluster shrinks, only unhealthy pods are recreated."""
     old = REPLICA.but(template=PREVIOUS)
     assert scaling(LEADER, old, REPLICA, to=2) == (2, [LESS, FIRST])
     told = scaling(old, LEADER.but(state="starting"), old, to=2)[1]

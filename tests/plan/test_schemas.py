@@ -145,13 +145,13 @@ def test_additional_privileges_are_left_alone() -> None:
     assert changes(replace(there, schemas={"s": more, "theirs": SchemaFacts("stranger")})) == []
 
 
-def test_a_role_that_waits_for_its_secret_holds_nothing_back() -> None:
+def test_a_role_that_waits_for_its_secret_blocks_nothing() -> None:
     told = changes(None, without="d_reader")
     assert len(told) == 4
     assert not [line for line in told if "d_reader" in line]
 
 
-def test_a_lost_default_privilege_is_given_again() -> None:
+def test_a_lost_default_privilege_is_granted_again() -> None:
     there = complete()
     creator = Creator("d_owner", "s")
     left = frozenset(one for one in there.defaults[creator] if one.role != "d_writer")

@@ -56,7 +56,7 @@ def claimed(by: str, **more: Any) -> dict[str, Any]:
 # --- other namespaces
 
 
-def test_a_secret_elsewhere_names_its_cluster() -> None:
+def test_a_secret_in_another_namespace_names_its_cluster() -> None:
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={})
     (desired,) = [step for step in made.steps if step.subject == SHOP]
     metadata = desired.manifest["metadata"]  # type: ignore[attr-defined]
@@ -67,7 +67,7 @@ def test_a_secret_elsewhere_names_its_cluster() -> None:
     assert "annotations" not in own.manifest["metadata"]  # type: ignore[attr-defined]
 
 
-def test_a_secret_of_another_cluster_is_left_alone_and_holds_back_its_role_only() -> None:
+def test_a_secret_of_another_cluster_is_left_alone_and_blocks_only_its_role() -> None:
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[claimed("other/acid-demo")])
     assert effects(made) == [f"create {APP}"]
     assert lines(made, "roles") == [
@@ -86,7 +86,7 @@ def test_a_secret_of_another_cluster_is_left_alone_and_holds_back_its_role_only(
     ],
     ids=str,
 )
-def test_a_secret_that_was_prepared_elsewhere_is_honoured(labels: dict[str, str], expected: list[str]) -> None:
+def test_a_prepared_secret_in_another_namespace_is_used(labels: dict[str, str], expected: list[str]) -> None:
     prepared = secret("shop.reader", namespace="shop", labels=labels)
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[prepared])
     assert [line for line in lines(made, "role secrets") if SHOP in line] == expected
@@ -102,7 +102,7 @@ def test_a_secret_that_moves_keeps_its_password() -> None:
     assert moved.manifest["data"]["password"].reveal() == previous["data"]["password"]
 
 
-def test_the_cluster_that_lives_there_does_not_write_it_either() -> None:
+def test_the_cluster_in_that_namespace_does_not_write_it_either() -> None:
     """``pg-demo/acid-demo`` has a user ``pg-demo.reader``, and so has ``other/acid-demo``, which was first."""
     name = TEMPLATE.format("pg-demo.reader")
     theirs = secret("pg-demo.reader", annotations={CLUSTER: "other/acid-demo"}, labels={"cluster-name": "acid-demo"})
@@ -175,7 +175,7 @@ def test_the_pooler_takes_its_previous_secret_along() -> None:
     assert {"delete Secret/acid-demo.pooler.login", f"delete Secret/{TEMPLATE.format('pooler')}"} <= {*effects(made)}
 
 
-def test_a_secret_that_a_person_made_is_not_written() -> None:
+def test_a_secret_that_a_user_created_is_not_written() -> None:
     theirs = {**previous("copy", "app")}
     theirs["metadata"] = {**theirs["metadata"], "annotations": {}}
     assert effects(plan([LEADER], spec={"users": {"app": []}}, extra=[theirs])) == []
@@ -187,7 +187,7 @@ def test_a_name_that_is_used_again_is_not_obsolete() -> None:
     assert f"unmark on {APP}" in effects(made)
 
 
-def test_no_secret_elsewhere_names_a_password_of_another_role() -> None:
+def test_a_secret_in_another_namespace_cannot_set_the_password_of_another_role() -> None:
     """Users who can create Secrets in a namespace must not be able to choose the superuser's password."""
     theirs = previous("postgres", **{CLUSTER: "pg-demo/acid-demo"})
     theirs["metadata"]["namespace"] = "shop"
@@ -223,7 +223,7 @@ SYSTEM = ["Secret/" + TEMPLATE.format(role) for role in ("postgres", "standby")]
 OWN = [f"delete {name} in pg-demo" for name in SYSTEM]
 
 
-def test_a_secret_elsewhere_is_deleted_with_its_cluster() -> None:
+def test_a_secret_in_another_namespace_is_deleted_with_its_cluster() -> None:
     seen = observed([LEADER], spec={"users": {"shop.reader": []}}, options=ACROSS, metadata=deleted())
     told, word = end(seen, **ACROSS)
     assert sorted(told) == sorted([*OWN, f"delete {SHOP} in shop"])
@@ -241,7 +241,7 @@ def test_a_secret_elsewhere_is_deleted_with_its_cluster() -> None:
     ],
     ids=["of another", "without owner"],
 )
-def test_a_secret_elsewhere_that_is_not_certainly_ours_stays(theirs: Mapping[str, Any], why: str) -> None:
+def test_a_secret_in_another_namespace_stays_unless_it_is_certainly_ours(theirs: Mapping[str, Any], why: str) -> None:
     seen = observed(
         [LEADER],
         spec={"users": {"shop.reader": []}},
@@ -256,7 +256,7 @@ def test_a_secret_elsewhere_that_is_not_certainly_ours_stays(theirs: Mapping[str
     assert word == f"all children are gone; Secret shop/{TEMPLATE.format('shop.reader')} stays: {why}"
 
 
-def test_a_secret_of_a_namesake_that_lies_here_stays() -> None:
+def test_a_local_secret_of_a_cluster_with_the_same_name_stays() -> None:
     """Clusters ``pg-demo/acid-demo`` and ``other/acid-demo``; the latter has a user ``pg-demo.reader``."""
     labels = {"cluster-name": "acid-demo"}
     here = secret("pg-demo.reader", labels=labels, annotations={CLUSTER: "other/acid-demo"})
@@ -276,7 +276,7 @@ def test_a_secret_of_a_namesake_that_lies_here_stays() -> None:
     ]
 
 
-def test_without_the_option_no_secret_of_a_namesake_can_lie_here() -> None:
+def test_without_the_option_all_local_secrets_belong_to_this_cluster() -> None:
     dotted = secret("pg-demo.writer", labels={"cluster-name": "acid-demo"})
     told, word = end(observed([LEADER], extra=[dotted], metadata=deleted()))
     assert sorted(told) == sorted([*OWN, f"delete Secret/{TEMPLATE.format('pg-demo.writer')} in pg-demo"])
@@ -315,7 +315,7 @@ def other_roles(told: list[str]) -> list[str]:
 
 
 @pytest.mark.parametrize("password", [None, ""])
-def test_a_secret_without_a_password_holds_back_its_role_only(password: str | None) -> None:
+def test_a_secret_without_a_password_blocks_only_its_role(password: str | None) -> None:
     broken = secret("app", password=password, labels={"cluster-name": "acid-demo"})
     spec = {"users": {"app": [], "fine": []}, "resources": {"requests": {"cpu": "1"}}}
     seen = with_catalogs(make_cluster([LEADER], spec=spec, was={}, extra=[broken, secret("fine")]))
@@ -332,7 +332,7 @@ def test_a_secret_without_a_password_holds_back_its_role_only(password: str | No
     ]
 
 
-def test_it_is_a_condition_with_the_fix_and_the_cluster_runs() -> None:
+def test_an_unusable_secret_is_a_condition_with_a_fix_and_the_cluster_runs() -> None:
     broken = secret("app", password=None, labels={"cluster-name": "acid-demo"})
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}}, was={}, extra=[broken]), "app")
     made = plan_cluster(seen)
@@ -344,7 +344,7 @@ def test_it_is_a_condition_with_the_fix_and_the_cluster_runs() -> None:
     assert status["PostgresClusterStatus"] == ClusterStatus.RUNNING
 
 
-def test_a_secret_that_may_not_be_read_holds_back_its_role_only() -> None:
+def test_an_unreadable_secret_blocks_only_its_role() -> None:
     seen = make_cluster([LEADER], spec=USERS, was={}, options=ACROSS, had={})
     why = "get Secret shop/x: forbidden"
     looked = replace(seen.observed, unread={f"Secret shop/{TEMPLATE.format('shop.reader')}": why})
@@ -385,7 +385,7 @@ def test_a_secret_with_the_name_of_another_role_changes_no_password_of_that_one(
 # Secrets and roles
 
 
-def test_a_role_is_made_after_its_secret() -> None:
+def test_a_role_is_created_after_its_secret() -> None:
     """A Secret that cannot be made would leave a role with an unknown password."""
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}, "databases": {"shop": "app"}}, was={}))
     made = plan_cluster(seen)
@@ -402,7 +402,7 @@ def test_a_lost_secret_changes_the_password_after_it_is_recreated() -> None:
     assert other_roles(lines(made, "roles")) == ["alter role/app: password (it has no password)"]
 
 
-def test_only_what_pods_start_with_is_awaited() -> None:
+def test_only_secrets_that_pods_need_are_awaited() -> None:
     made = plan([], without="everything", spec={"users": {"app": []}, "enableConnectionPooler": True})
     by_name = {section.concern: section for section in made.sections}
     assert effects(made, "secrets") == [f"create Secret/{TEMPLATE.format(role)}" for role in ("postgres", "standby")]
@@ -413,7 +413,7 @@ def test_only_what_pods_start_with_is_awaited() -> None:
 
 
 def test_a_pooler_keeps_its_users_while_not_all_are_known() -> None:
-    """A shorter list would lock those out that it lacks."""
+    """A shorter list would lock out the missing users."""
     why = "Secret robots of infrastructure roles cannot be read: forbidden"
     seen = make_cluster([LEADER], spec={"enableConnectionPooler": True}, without=["Secret/acid-demo-pooler-u"])
     assert effects(plan_cluster(seen), "poolers") == ["create Secret/acid-demo-pooler-u"]

@@ -1,4 +1,4 @@
-"""The certificate of a cluster: when it is made, for whom, and when it is renewed."""
+"""A cluster's certificate: its creation, its names and its renewal."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def steps(spec: dict[str, Any] | None = None, options: dict[str, Any] | None = N
     )
 
 
-def test_it_is_made_once_for_every_name_of_the_services() -> None:
+def test_the_certificate_is_created_once_for_all_service_names() -> None:
     assert steps() == ["issue a certificate for acid-demo in Secret/acid-demo-certificate (it does not exist)"]
     made = plan([LEADER], spec={}, options=ON)
     [step] = [step for step in made.steps if isinstance(step, MakeCertificate)]
@@ -35,7 +35,7 @@ def test_it_is_made_once_for_every_name_of_the_services() -> None:
     assert steps(**{HOSTS: FOR, RENEW_AFTER: "2026-03-02T12:00:01Z"}) == []
 
 
-def test_it_is_recreated_long_before_it_expires_and_for_other_names() -> None:
+def test_the_certificate_is_renewed_early_and_when_names_change() -> None:
     due = "2026-03-02T11:59:59Z"
     assert steps(**{HOSTS: FOR, RENEW_AFTER: due}) == [
         f"issue a certificate for acid-demo in Secret/acid-demo-certificate (renewal has been due since {due})"

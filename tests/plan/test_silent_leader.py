@@ -1,6 +1,6 @@
-"""A node without power: for half a minute Patroni names its dead member as the leader, and Kubernetes calls it running.
+"""After a node loses power, Patroni and Kubernetes report its leader as running for half a minute.
 
-The other copies may be the only ones then.
+The other copies may be the only ones left.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ SMALLER = {"spec": {"volume": {"size": "2Gi"}}, "extra": [claim("acid-demo-0", "
 
 
 @pytest.mark.parametrize("action", ["Move", "Rebuild"])
-def test_no_replica_gives_its_data_up_for_a_copy(action: str) -> None:
+def test_no_replica_is_reinitialized(action: str) -> None:
     around = {**SMALLER, "extra": [*SMALLER["extra"], operation(action, member=ONE)]}
     assert len(lines(plan([LEADER, REPLICA], **around), "operations")) > 2
     told, waits = lines(plan([DEAD, REPLICA], **around), "operations")
@@ -25,7 +25,7 @@ def test_no_replica_gives_its_data_up_for_a_copy(action: str) -> None:
     assert waits.startswith("wait")
 
 
-def test_a_copy_that_was_written_down_and_not_begun_waits_for_the_leader() -> None:
+def test_a_recorded_rebuild_that_has_not_started_waits_for_the_leader() -> None:
     """The operator died between the two."""
     begun = {"name": "copy", "state": "Running", "before": {"started": REPLICA.postmaster}}
     request = operation("Rebuild", member=ONE, status={"phase": "Running", "steps": [begun]})

@@ -10,7 +10,7 @@ from pgherd.plan.status import StatusFacts, derive_status
 from plan.worlds import LEADER, REPLICA, lines, make_cluster
 
 OLD = REPLICA.but(label="master")
-"""A replica for the others, a primary by the label that its own Patroni wrote."""
+"""A member that the others see as a replica, but whose own Patroni labeled it primary."""
 
 
 def silent(cluster: Any, name: str) -> Any:
@@ -28,11 +28,11 @@ def test_the_label_is_removed_when_another_member_reports_being_primary() -> Non
     ]
 
 
-def test_a_member_that_answers_keeps_its_label_to_itself() -> None:
+def test_a_member_that_answers_manages_its_own_label() -> None:
     assert lines(plan_cluster(make_cluster([OLD, LEADER])), "stale primaries") == []
 
 
-def test_no_pod_loses_the_label_while_the_leader_itself_is_silent() -> None:
+def test_no_pod_loses_the_label_while_the_leader_is_unreachable() -> None:
     cluster = silent(silent(make_cluster([OLD, LEADER]), "acid-demo-0"), "acid-demo-1")
     assert lines(plan_cluster(cluster), "stale primaries") == []
 

@@ -1,4 +1,4 @@
-"""State of an earlier cluster of the same name, whose data is gone: members would wait for its leader forever."""
+"""Patroni's state of an earlier cluster with this name is removed, or members would wait for its leader forever."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def state(
 
 
 @pytest.mark.parametrize("kind", ["ConfigMap", "Endpoints"])
-def test_it_is_removed_before_the_members_start(kind: str) -> None:
+def test_stale_state_is_removed_before_the_members_start(kind: str) -> None:
     assert lines(plan([], extra=state(kind), **NEW), "pods") == [
         f"delete {kind}/acid-demo-config, {kind}/acid-demo-leader (they belong to an earlier cluster whose "
         "data is gone; members would wait for its leader)",
@@ -60,7 +60,7 @@ def test_not_before_the_last_pod_and_claim_are_gone(members: Any, claims: Any) -
         "StatefulSet",
     ],
 )
-def test_state_that_data_or_members_belong_to_stays(members: Any, around: dict[str, Any]) -> None:
+def test_state_with_data_or_members_stays(members: Any, around: dict[str, Any]) -> None:
     made = plan(members, **{**NEW, **around})
     assert [line for line in effects(made) if "ConfigMap" in line] == []
     assert "StatefulSet/acid-demo" in " ".join(effects(made, "pods"))

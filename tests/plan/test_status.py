@@ -126,7 +126,7 @@ def test_updating_until_the_last_member_is_healthy() -> None:
     assert word(LEADER, REPLICA, previous="Updating") == "Running"
 
 
-def test_a_member_that_falls_ill_is_no_update() -> None:
+def test_a_member_that_becomes_unhealthy_is_not_an_update() -> None:
     assert word(LEADER, CRASHING) == "Running"
     assert conditions(LEADER, CRASHING) == HEALTHY | {
         "Degraded": "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: back-off)"
@@ -171,7 +171,7 @@ def broken(previous: str = "Running") -> StatusFacts:
     return StatusFacts(replace(seen, manifest=fault), Plan(seen.key), None, previous=before)
 
 
-def test_a_manifest_that_cannot_be_used_claims_nothing_about_its_members() -> None:
+def test_an_unusable_manifest_reports_nothing_about_its_members() -> None:
     status = derive_status(broken(), NOW)
     assert status["PostgresClusterStatus"] == "UpdateFailed"
     assert told(status) == HEALTHY | {
@@ -226,23 +226,23 @@ def test_the_reason_why_postgresql_does_not_start_is_in_both_conditions() -> Non
         f"True MembersUnhealthy: acid-demo-0 is not healthy (PostgreSQL does not start: {NO_LIBRARY}); "
         f"acid-demo-1 is not healthy (PostgreSQL does not start: {NO_LIBRARY})"
     )
-    # A member that runs may lead, so the way to a failover is named as long as there is one.
+    # A running member may lead, so a failover is suggested as long as one exists.
     assert "pgherd failover acid-demo --to MEMBER" in conditions(down, REPLICA)["Ready"]
     assert conditions(down, previous="Creating")["Degraded"].startswith("True MembersUnhealthy: ")
 
 
-def test_a_container_that_ends_again_and_again_says_why() -> None:
+def test_a_crash_looping_container_is_reported_with_the_reason() -> None:
     ended = f"PostgreSQL does not start: {NO_LIBRARY}"
     crashing = CRASHING.but(ended=ended)
     told_of_both = "container postgres: CrashLoopBackOff: " + ended
     assert conditions(crashing, previous="Creating")["Ready"].endswith(f"no member accepts writes; {told_of_both}")
     assert conditions(LEADER, crashing)["Degraded"].endswith(f"acid-demo-1 is not healthy ({told_of_both})")
-    # Between two ends its container runs for some seconds.
+    # Between two crashes, its container runs for some seconds.
     assert ended in conditions(REPLICA.but(state="stopped", ended=ended), previous="Creating")["Ready"]
     assert ended not in conditions(LEADER.but(ended=ended))["Ready"]
 
 
-def test_a_volume_that_is_not_made_is_named() -> None:
+def test_an_unprovisioned_volume_is_named() -> None:
     claim = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -286,7 +286,7 @@ def test_standby_cluster() -> None:
     assert conditions(STANDBY_LEADER, **standby)["Ready"] == "True PrimaryUp: acid-demo-0 is the standby leader"
 
 
-def test_a_standby_cluster_takes_no_writes_while_patroni_is_silent() -> None:
+def test_a_standby_cluster_is_read_only_while_patroni_is_unreachable() -> None:
     """The label of a leader is ``master`` in both kinds of clusters; the manifest knows the difference."""
     standby = {"spec": {"standby": {"standby_host": "10.9.9.9"}}}
     silent = conditions(STANDBY_LEADER, patroni="no route to host", **standby)
@@ -323,7 +323,7 @@ def test_a_temporarily_blocked_change_is_an_update() -> None:
     assert conditions(*stuck)["Progressing"].startswith("True Blocked: switch over from acid-demo-0 ")
 
 
-def test_times_move_only_with_the_status_of_a_condition() -> None:
+def test_transition_times_change_only_with_the_status_of_a_condition() -> None:
     first = derive_status(account([LEADER, REPLICA]), THEN)
     again = derive_status(account([LEADER, REPLICA], previous=first), NOW)
     assert again == first
@@ -382,7 +382,7 @@ def test_advice_is_a_warning_and_nothing_else() -> None:
 
 
 STUCK = {"live": 2, "spec": {"numberOfInstances": 1}}
-"""The leader has to go, and the other one is too far behind to take over."""
+"""The leader must be replaced, and the other member is too far behind to take over."""
 
 
 def crashing(delay: str) -> One:
@@ -400,7 +400,7 @@ def crashing(delay: str) -> One:
     ],
     ids=["lag", "delay", "delay in the way of a rolling update"],
 )
-def test_a_number_that_changes_by_itself_changes_no_status(
+def test_a_fluctuating_number_does_not_change_the_status(
     one: list[One], other: list[One], around: dict[str, Any]
 ) -> None:
     before = derive_status(account(one, **around), THEN)
@@ -416,7 +416,7 @@ def test_the_message_for_a_container_that_waits_for_its_restart() -> None:
 
 
 def pooler(ready: int, progress: str, **waiting: str) -> list[dict[str, Any]]:
-    """The Deployment of two pods as its controller last told, and one of its pods."""
+    """Return the last status of a Deployment of two pods, and one of its pods."""
     labels = {"connection-pooler": "acid-demo-pooler"}
     status = {
         "observedGeneration": 1,
@@ -525,7 +525,7 @@ def archive_conditions(*members: One, **facts: Any) -> dict[str, str]:
     return {kind: text for kind, text in conditions(*members, **facts).items() if kind in ("Archiving", "BackedUp")}
 
 
-def test_a_cluster_without_an_archive_says_nothing_about_it() -> None:
+def test_a_cluster_without_an_archive_has_no_archive_condition() -> None:
     assert archive_conditions(LEADER, REPLICA) == {}
 
 
@@ -582,7 +582,7 @@ def test_the_reason_of_a_full_backup_that_was_due_as_an_increment() -> None:
     )
 
 
-def test_while_patroni_is_silent_nothing_is_claimed_about_the_archive() -> None:
+def test_the_archive_is_not_judged_while_patroni_is_unreachable() -> None:
     before = derive_status(account([LEADER.but(tags={"archive": BACKUPS})]), THEN)
     silent = archive_conditions(LEADER, previous=before, patroni="no answer")
     assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni is unreachable")

@@ -1,8 +1,8 @@
-"""Takeover of a cluster that the Zalando operator runs.
+"""Adoption of a cluster that the Zalando operator runs.
 
-``golden/takeover`` holds its objects as a Kubernetes 1.34 API server serves them: those of the specification's worked
-examples, with what the server adds, written by the manager ``postgres-operator``. Each test changes either what is live
-or what is wanted, and says by hand what follows (spec objects 9.6, 10, 14).
+``golden/takeover`` holds the specification's worked examples as a Kubernetes 1.34 API server serves them, with the
+field manager ``postgres-operator``. Each test changes the live or the desired state, and states the expected steps
+(spec objects 9.6, 10, 14).
 """
 
 from __future__ import annotations
@@ -119,7 +119,7 @@ class ZalandoCluster:
 
     @property
     def told(self) -> list[str]:
-        """Steps but the adoption, with their reasons."""
+        """Return the steps other than the adoption, with their reasons."""
         return [f"{step.describe()} ({step.reason})" for step in self.plan.effects if not isinstance(step, Adopt)]
 
 
@@ -347,7 +347,7 @@ def test_lines_of_a_user_list_have_no_order(reverse: bool, same: bool) -> None:
     assert (ZalandoCluster("b", edit=edit).told == []) is same
 
 
-def test_objects_of_a_stranger_are_not_adopted() -> None:
+def test_foreign_objects_are_not_adopted() -> None:
     """Another manager wrote it: an ordinary apply, which takes nothing from it."""
 
     def edit(live: Objects) -> None:
@@ -374,7 +374,7 @@ def test_objects_adopted_before_a_crash_are_skipped() -> None:
     assert {one.subject for one in step.adoptions} - {one.subject for one in rest.adoptions} == {"Service/acid-demo"}
 
 
-def test_records_of_before_a_way_back_do_not_count() -> None:
+def test_records_from_before_a_rollback_are_ignored() -> None:
     """Parameters and databases that were removed from the manifest under the Zalando operator are kept."""
     records = {MANAGED: '{"parameters":["max_connections"]}', DECLARED: '{"databases":["kept"]}'}
     live = ZalandoCluster(edit=set_(ST, "metadata.annotations", records)).planned.observed.statefulset
@@ -388,21 +388,21 @@ RESTRICTED = {"pod_security_restricted": True}
 
 
 @pytest.mark.parametrize("example", ["a", "b"])
-def test_pods_that_were_taken_over_are_not_restricted_unasked(example: str) -> None:
+def test_adopted_pods_are_not_restricted_by_default(example: str) -> None:
     with_option, without = (ZalandoCluster(example, options=options).plan.effects for options in (RESTRICTED, {}))
     assert [step.describe() for step in with_option] == [step.describe() for step in without]
     (step,) = with_option
     assert isinstance(step, Adopt)
 
 
-def test_pods_that_were_taken_over_are_restricted_when_the_manifest_asks() -> None:
+def test_adopted_pods_are_restricted_when_the_manifest_asks() -> None:
     cluster = ZalandoCluster(spec={"podSecurityRestricted": True})
     flagged = [line for line in cluster.told if line.startswith("ask for a rolling update")]
     assert len(flagged) == 2
     assert "securityContext, container postgres: volumeMounts, container postgres: securityContext" in flagged[0]
 
 
-def test_poolers_that_were_taken_over_are_restricted_when_the_manifest_asks() -> None:
+def test_adopted_poolers_are_restricted_when_the_manifest_asks() -> None:
     pooler = "apply Deployment/acid-shop-pooler"
     assert not [line for line in ZalandoCluster("b").told if "Deployment" in line]
     told = [line for line in ZalandoCluster("b", spec={"podSecurityRestricted": True}).told if "Deployment" in line]
@@ -410,7 +410,7 @@ def test_poolers_that_were_taken_over_are_restricted_when_the_manifest_asks() ->
 
 
 @pytest.mark.parametrize("gone", ["", "StatefulSet", "Service"])
-def test_where_a_cluster_came_from_is_remembered(gone: str) -> None:
+def test_the_origin_of_a_cluster_is_remembered(gone: str) -> None:
     """This also holds while one of the objects is being replaced."""
     cluster = ZalandoCluster(options=RESTRICTED)
     (step,) = cluster.plan.effects
@@ -429,5 +429,5 @@ def test_where_a_cluster_came_from_is_remembered(gone: str) -> None:
     assert was_taken_over(adopted) is (gone == "")
 
 
-def test_a_cluster_of_ours_was_not_taken_over() -> None:
+def test_a_cluster_that_pgherd_created_is_not_marked_as_adopted() -> None:
     assert not was_taken_over(replace(ZalandoCluster().planned.observed, children={}))

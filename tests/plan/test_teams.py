@@ -30,7 +30,7 @@ def team(name: str, **spec: Mapping[str, tuple[str, ...]]) -> PostgresTeam:
     return PostgresTeam(metadata=Metadata(name=name), spec=PostgresTeamSpec(**spec))  # type: ignore[arg-type]
 
 
-def test_objects_add_up_and_circles_end() -> None:
+def test_team_objects_are_merged_and_cycles_terminate() -> None:
     additional = AdditionalTeams.of(
         [
             team("b", additional_teams={"acid": ("ops", "web"), "web": ("acid", "far")}),
@@ -126,7 +126,7 @@ def test_without_the_option_no_login_is_disabled() -> None:
 
 
 @pytest.mark.parametrize("remaining", [(), ("ann",), ("bob", "cid")])
-def test_a_doubt_keeps_every_login(remaining: tuple[str, ...]) -> None:
+def test_unconfirmed_membership_keeps_every_login(remaining: tuple[str, ...]) -> None:
     world = running("ann", "bob", "cid")
     joined(world, *remaining, doubts=("the Teams API names no member of team acid",))
     assert happens(world) == []
@@ -134,7 +134,7 @@ def test_a_doubt_keeps_every_login(remaining: tuple[str, ...]) -> None:
     assert line.endswith("is held back: the Teams API names no member of team acid")
 
 
-def test_most_people_do_not_leave_at_once() -> None:
+def test_most_members_are_not_removed_at_once() -> None:
     world = running("ann", "bob", "cid")
     joined(world, "ann")
     assert happens(world) == []
@@ -144,7 +144,7 @@ def test_most_people_do_not_leave_at_once() -> None:
     ]
 
 
-def test_five_people_an_hour() -> None:
+def test_at_most_five_logins_are_disabled_per_hour() -> None:
     all_members = [f"m{number:02}" for number in range(20)]
     world = running(*all_members)
     joined(world, *all_members[7:])
@@ -163,7 +163,7 @@ def edited(world: World, *members: str, **more: Any) -> None:
 
 
 def test_a_user_removed_from_an_object_loses_the_login_at_once() -> None:
-    """However many, and also just after a start of the operator."""
+    """This holds for any number of users, and right after the operator starts."""
     all_members = [f"m{number:02}" for number in range(12)]
     world = running(*all_members)
     edited(world, *all_members[9:], unconfirmed="the operator has just started")
@@ -178,7 +178,7 @@ def test_a_team_that_no_object_names_may_be_missing() -> None:
     assert held(world) == ["disable the login of ann, bob, cid is held back: the operator has just started"]
 
 
-def test_roles_that_a_person_made_stay() -> None:
+def test_roles_that_a_user_created_stay() -> None:
     world = running("ann")
     catalogs = world.observed.catalogs
     assert isinstance(catalogs, Catalogs)

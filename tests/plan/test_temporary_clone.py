@@ -48,7 +48,7 @@ def test_it_is_deleted_after_its_expiry_and_only_as_observed() -> None:
         pytest.param([claim(), claim(made_for=UID, ordinal=1)], id="one member was added since"),
     ],
 )
-def test_a_cluster_that_was_not_made_for_it_stays(claims: list[dict[str, Any]]) -> None:
+def test_a_cluster_that_was_not_created_as_a_temporary_clone_stays(claims: list[dict[str, Any]]) -> None:
     made = end(*claims)
     assert not [step for step in made.steps if isinstance(step, Delete) and step.kind == "postgresql"]
     assert "its volumes were not created for a temporary clone" in lines(made, "clone expiry")[0]
@@ -61,7 +61,7 @@ def test_an_invalid_time_deletes_nothing(until: str) -> None:
     assert "must be a time with a time zone" in lines(made, "clone expiry")[0]
 
 
-def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
+def test_its_volumes_are_marked_from_the_start() -> None:
     def mark(made: Plan) -> str | None:
         (statefulset,) = [s for s in made.steps if isinstance(s, Apply) and s.manifest["kind"] == "StatefulSet"]
         (template,) = statefulset.manifest["spec"]["volumeClaimTemplates"]
@@ -77,7 +77,7 @@ def test_its_volumes_say_from_the_beginning_what_they_are_for() -> None:
     assert mark(plan([LEADER], without=["StatefulSet/acid-demo"], extra=[made_for_it], metadata=request)) == UID
 
 
-def test_the_deletion_is_confirmed_first_where_that_is_asked_for() -> None:
+def test_the_deletion_is_confirmed_first_if_that_is_required() -> None:
     (step,) = [step for step in end(claim(made_for=UID), **CONFIRMED).steps if "confirm" in step.describe()]
     assert isinstance(step, PatchObject)
     marks = {"delete-date": "2026-03-02", "delete-name": KEY.name}

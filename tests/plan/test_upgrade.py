@@ -51,7 +51,7 @@ def write(phase: str, message: str) -> str:
     return f"set the phase to {phase} on PostgresOperation/{NAME} ({message})"
 
 
-def test_a_raised_version_asks_for_an_operation() -> None:
+def test_a_raised_version_requests_an_operation() -> None:
     assert version() == [ASKED]
 
 
@@ -83,7 +83,7 @@ def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
     assert version(options=full, had={}, spec=WAS) == [ASKED]
 
 
-def test_it_begins_when_all_follow_and_the_window_is_open() -> None:
+def test_the_upgrade_starts_when_all_replicas_stream_and_the_window_is_open() -> None:
     assert steps([LEADER, REPLICA]) == [write("Running", CHECKING), START]
     lagging = REPLICA.but(lag=17 * 1024 * 1024)
     assert steps([LEADER, lagging]) == [write("Pending", f"not caught up with the primary: {ONE}")]
@@ -96,7 +96,7 @@ def test_it_begins_when_all_follow_and_the_window_is_open() -> None:
 
 
 def test_a_standby_that_is_not_promoted_yet_is_waited_for() -> None:
-    """A failure would lead to the next operation at once, and so on for as long as the source lives."""
+    """A failure would start the next operation at once, for as long as the source runs."""
     assert steps([STANDBY_LEADER]) == [write("Pending", "the cluster is a standby until it is promoted")]
 
 
@@ -113,7 +113,7 @@ def operation_lines(target: str) -> list[str]:
     return lines(plan([LEADER, REPLICA], spec=WAS, was=WAS, extra=[request]), "operations")
 
 
-def test_a_member_that_does_not_know_of_it_is_asked_again() -> None:
+def test_a_member_that_has_not_started_the_upgrade_is_asked_again() -> None:
     previous = says(LEADER, "failed", "of an earlier one", "acid-demo-upgrade-18-0")
     late = begun("check", since="11:59:20")
     assert steps([previous, REPLICA], late) == [write("Running", CHECKING), START]
@@ -121,7 +121,7 @@ def test_a_member_that_does_not_know_of_it_is_asked_again() -> None:
     assert START not in steps([says(LEADER, "check", CHECKING), REPLICA], late)
 
 
-def test_a_refusal_ends_it_and_is_remembered_by_the_cluster() -> None:
+def test_a_refusal_ends_the_upgrade_and_is_recorded_on_the_cluster() -> None:
     assert steps([says(LEADER, "failed", "a slot"), REPLICA], begun("check")) == [
         "note last-major-upgrade-failure on postgresql/acid-demo (a slot)",
         write("Failed", "a slot"),
@@ -157,7 +157,7 @@ def test_a_member_that_waits_for_the_poolers_is_released() -> None:
     assert exchange not in steps([says(LEADER, "run", "it stops"), REPLICA], begun("check"))
 
 
-def test_a_script_that_says_nothing_on_its_pod_is_asked_in_each_pass() -> None:
+def test_a_script_that_reports_nothing_is_polled_in_each_pass() -> None:
     """With Spilo, new members copy with the binaries of PGVERSION, so it must match the data."""
     report = {"operation": NAME, "phase": "run", "message": "it checks"}
     works = LEADER.but(annotations={"pgherd.io/upgrade-script": json.dumps(report)})
@@ -172,7 +172,7 @@ def test_a_script_that_says_nothing_on_its_pod_is_asked_in_each_pass() -> None:
     assert next(one["value"] for one in container["env"] if one["name"] == "PGVERSION") == "18"
 
 
-def test_it_is_over_when_all_have_the_version() -> None:
+def test_the_upgrade_ends_when_all_members_have_the_version() -> None:
     kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
     members = [says(LEADER, "done", "it serves", version="18"), REPLICA.but(version="18", annotations=kept)]
     noted, written = steps(members, begun("check", "upgrade the primary", "members follow"))
@@ -194,7 +194,7 @@ def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
 
 
 @pytest.mark.parametrize("previous", ["17", "18"], ids=["a restore", "a newer version that was taken back"])
-def test_data_that_have_more_than_the_present_ones_wait_for_a_person(previous: str) -> None:
+def test_previous_data_with_additional_rows_waits_for_a_user(previous: str) -> None:
     """With two kept copies, a rollback could use the older one.
 
     No timer runs meanwhile, and the condition names the command, even outside the maintenance window.
@@ -211,7 +211,7 @@ def test_data_that_have_more_than_the_present_ones_wait_for_a_person(previous: s
     assert f"Failed on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
 
 
-def test_an_upgrade_confirms_the_one_before_once_nothing_is_in_its_way() -> None:
+def test_an_upgrade_confirms_the_previous_one_once_nothing_blocks_it() -> None:
     """As with the Zalando operator, the manifest is enough."""
     first, kept = f"{NAME}-first", keeps(REPLICA, "16")
     check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (requested by PostgresOperation {NAME})"
@@ -256,7 +256,7 @@ def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
     assert made[0].startswith("patch dynamic configuration (pause)")
 
 
-def test_it_goes_on_when_the_pod_that_was_upgraded_is_recreated() -> None:
+def test_the_upgrade_continues_when_the_upgraded_pod_is_recreated() -> None:
     """A node dies while the replicas copy, and the pod's report is lost with it."""
     status = begun("check", "upgrade the primary", "members follow", since="11:40:00")
     copying = REPLICA.but(state="creating replica", version="")
@@ -269,8 +269,8 @@ def test_it_goes_on_when_the_pod_that_was_upgraded_is_recreated() -> None:
 
 
 @pytest.mark.parametrize("said", [REPLICA, says(REPLICA, "check", "it looks")], ids=["a new pod", "a new container"])
-def test_it_ends_when_another_member_leads_before_anything_has_changed(said: One) -> None:
-    """Else it would hold back all that moves the leadership, forever. The operator begins another one."""
+def test_the_upgrade_ends_when_another_member_leads_before_anything_has_changed(said: One) -> None:
+    """Otherwise it would block all switchovers forever. The operator starts a new upgrade."""
     ended = write("Failed", f"{ZERO} is no longer the leader; nothing has changed")
     assert steps([said, LEADER], begun("check", since="11:59:00")) == [ended]
     assert steps([said, LEADER], begun("check")) != [ended], "it may have been asked a moment ago"
@@ -358,7 +358,7 @@ def test_a_logical_upgrade_does_not_wait_for_a_version_that_runs_already() -> No
     assert logical([LEADER, REPLICA], was=SPEC) == [write("Succeeded", "PostgreSQL 18 is already running")]
 
 
-def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_window_is_open() -> None:
+def test_a_logical_upgrade_switches_when_replicas_are_ready_and_the_window_is_open() -> None:
     why = f"(requested by PostgresOperation {NAME})"
     window = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}}
     assert logical([LEADER, REPLICA], spec=WAS) == [
@@ -382,7 +382,7 @@ def test_a_version_that_follows_first_takes_over_when_replicas_have_it_and_the_w
     ]
 
 
-def test_a_version_that_is_no_longer_requested_is_given_up_while_it_follows() -> None:
+def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() -> None:
     reason = "spec.postgresql.version no longer requests this version"
     ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
     assert logical([ready, REPLICA], begun("check"), spec=WAS) == [

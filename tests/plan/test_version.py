@@ -1,6 +1,8 @@
-"""The version of a cluster is what its server says. A higher one in the manifest is an upgrade, which the operator asks
-itself for; a lower one has no effect, because data is never downgraded (spec objects Q13, spec api Q36). Neither makes
-a pod restart."""
+"""The server determines a cluster's version.
+
+A higher version in the manifest makes the operator request an upgrade. A lower one has no effect, because data is never
+downgraded (spec objects Q13, spec api Q36). Neither restarts a pod.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,7 @@ def test_a_raised_version_waits_and_touches_no_pod() -> None:
     assert lines(plan([LEADER, REPLICA], spec=of("18"), was=of("17"))) == [HELD]
 
 
-def test_a_raised_version_can_be_taken_back() -> None:
+def test_a_raised_version_can_be_reverted() -> None:
     """Another operator told the pods 18 already; the data is still 17."""
     seventeen = [LEADER.but(version="17"), REPLICA.but(version="17")]
     assert lines(plan(seventeen, spec=of("18"), was=of("18"))) == [HELD]
@@ -58,7 +60,7 @@ def test_pods_keep_their_version_while_the_stateful_set_is_replaced(without: lis
     assert make_cluster([LEADER], spec=of("18"), was=of("17"), without=without).context.pod_version == "17"
 
 
-def test_without_the_variable_the_folder_of_the_binaries_says_it() -> None:
+def test_without_the_variable_the_version_comes_from_the_binary_folder() -> None:
     options = {"enable_pgversion_env_var": False}
     seen = make_cluster([LEADER], spec=of("17"), was=of("18"), options=options, had=options)
     assert seen.context.pod_version == "18"

@@ -113,7 +113,7 @@ def on_tables(*tables: str, privileges: tuple[str, ...] = ("SELECT",)) -> list[d
     return [{**where, "tables": list(tables), "privileges": list(privileges)}]
 
 
-async def test_all_tables_are_those_of_today_and_of_tomorrow(cluster: Cluster) -> None:
+async def test_all_tables_includes_future_tables(cluster: Cluster) -> None:
     assert await cluster.want(grants=on_tables("*", privileges=("INSERT", "SELECT"))) == [
         "grant USAGE on schema data of database/shop to role/analyst",
         "grant USAGE on all sequences of schema data in database/shop to role/analyst",
@@ -228,7 +228,7 @@ async def test_nothing_is_reassigned_to_a_superuser(cluster: Cluster) -> None:
 
 
 async def test_dropping_privileges_drops_no_table(cluster: Cluster) -> None:
-    """The role made one after the plan."""
+    """The role created a table after the plan was made."""
     await cluster.run("GRANT CREATE, USAGE ON SCHEMA data TO app")
     await cluster.run("CREATE TABLE data.of_app ()", role="app")
     async with connect(cluster.server.address("shop"), writable=True) as inside:

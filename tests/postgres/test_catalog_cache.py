@@ -89,7 +89,7 @@ async def test_a_read_during_a_promotion_is_not_cached() -> None:
     assert "role/shop" in [step.subject for step in made.steps if isinstance(step, CreateRole)]
 
 
-async def test_members_that_the_minimum_asks_for_get_their_roles(server: Server) -> None:
+async def test_members_added_by_the_minimum_get_their_roles(server: Server) -> None:
     around: dict[str, Any] = {"spec": {"numberOfInstances": 0, "users": {"shop": []}}}
     assert isinstance(
         await observe(Databases(), make_cluster([LEADER], options={"min_instances": 1}, **around), server), Catalogs

@@ -1,4 +1,4 @@
-"""Lookup functions and publications on real servers: installed, found in order, put right, and safe from others."""
+"""Lookup functions and publications on real servers: installation, verification, repair and protection."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def seen(conn: Connection, lookup: DesiredLookup | None = DESIRED) -> Cata
 
 
 async def settle(conn: Connection, lookup: DesiredLookup = DESIRED) -> list[InstallLookup]:
-    """Plan, run, and plan again: nothing is left to do, and running again changes nothing."""
+    """Plan and run. The second plan must be empty, and running the steps again must change nothing."""
     steps = [step for step in lookup_changes(lookup, await seen(conn, lookup)) if isinstance(step, InstallLookup)]
     for _ in range(2):
         assert await run_sql_steps(conn, steps) == ()
@@ -71,7 +71,7 @@ async def test_only_the_pooler_looks_up_passwords(inside: Connection, server: Se
         await look_up(server, "owner", "secret", "postgres")
 
 
-async def test_expired_password_is_none(inside: Connection, server: Server) -> None:
+async def test_an_expired_password_is_not_returned(inside: Connection, server: Server) -> None:
     await settle(inside)
     await inside.execute("ALTER ROLE owner VALID UNTIL '2001-01-01'")
     assert await look_up(server, DESIRED.role, "front", "owner") == (None, None)
@@ -124,7 +124,7 @@ async def test_removed_objects_are_restored(inside: Connection) -> None:
     assert await settle(inside) == []
 
 
-async def test_grant_of_a_person_stays(inside: Connection) -> None:
+async def test_a_grant_by_a_user_stays(inside: Connection) -> None:
     await settle(inside)
     await inside.execute("GRANT EXECUTE ON FUNCTION pooler.user_lookup(text) TO owner")
     await inside.execute("ALTER FUNCTION pooler.user_lookup(text) SECURITY INVOKER")

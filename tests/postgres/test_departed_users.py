@@ -33,7 +33,7 @@ async def roles(conn: Connection) -> dict[str, RoleFacts]:
     return dict((await read_catalogs(conn, [])).roles)
 
 
-async def test_there_and_back(ann: Connection) -> None:
+async def test_a_user_leaves_and_returns(ann: Connection) -> None:
     assert (await roles(ann))["ann"].settings == {TEAM: "acid"}
     await run_sql_step(ann, RetireLogin(reason="", role="ann", name="ann_deleted", left_at=LEFT_AT))
     (retired,) = (await roles(ann)).values()

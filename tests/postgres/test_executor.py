@@ -44,9 +44,7 @@ async def clients(tmp_path: Path) -> AsyncIterator[Clients]:
     await kube.close()
 
 
-async def test_a_refused_role_holds_back_its_own_database_and_no_other(
-    server: Server, conn: Connection, clients: Clients
-) -> None:
+async def test_a_refused_role_blocks_only_its_own_database(server: Server, conn: Connection, clients: Clients) -> None:
     spec = {"users": {"pg_bad": [], "shop": []}, "databases": {"bad": "pg_bad", "shop": "shop"}}
     seen = make_cluster([LEADER], spec=spec)
     catalogs = await read_catalogs(conn, ["pg_bad", "shop"])
@@ -74,7 +72,7 @@ def _is_about(step: Step, *names: str) -> bool:
     return isinstance(step, SqlStep) and step.subject.partition("/")[2] in names
 
 
-async def test_a_lost_server_is_asked_once_and_holds_back_everything(clients: Clients) -> None:
+async def test_an_unreachable_server_is_tried_once_and_blocks_everything(clients: Clients) -> None:
     steps = [CreateRole(reason="", role=name, method=SCRAM) for name in ("first", "second")]
     plan = Plan(Key("default", "acid-demo"), (Section("roles", (steps[0],)), Section("databases", (steps[1],))))
     outcome = await act(plan, clients, Target(), lambda step: None)

@@ -1,4 +1,4 @@
-"""A running PostgreSQL says which parameters it would not start with."""
+"""A running PostgreSQL reports the parameters that it would not start with."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ async def test_a_value_is_refused_by_name(server: Server, ask: Ask, parameters: 
     assert reason in refused[name]
 
 
-async def test_all_of_them_are_found_and_others_are_not(ask: Ask) -> None:
+async def test_exactly_the_unusable_values_are_found(ask: Ask) -> None:
     wrong = {"timezone": "Nowhere", "log_destination": "elsewhere"}
     sound = {name: value for name, value in SOUND.items() if name != "TimeZone"}
     assert set(await refused_parameters(ask, sound | wrong, frozenset(wrong))) == set(wrong)

@@ -1,4 +1,4 @@
-"""A login for an hour on real servers: made, renewed with fewer rights, and over."""
+"""A personal login on real servers: created, renewed with fewer privileges, and expired."""
 
 from __future__ import annotations
 

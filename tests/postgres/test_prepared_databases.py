@@ -40,7 +40,7 @@ ROLES = ("bar_reader", "bar_writer")
 
 @pytest.fixture
 async def clean(conn: Connection) -> AsyncIterator[Connection]:
-    """A server with the role that may grant others to others; afterwards without what the test made."""
+    """A server with the administrator role. The test's objects are dropped afterwards."""
     await conn.execute("CREATE ROLE admin CREATEDB")
     yield conn
     made = await fetch(conn, "SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
@@ -129,7 +129,7 @@ async def test_owner_writer_and_reader_can_do_what_their_names_say(server: Serve
 
 
 @pytest.mark.parametrize("server", [16], indirect=True, ids=["pg16"])
-async def test_a_crash_after_any_statement_leaves_the_others_to_do(server: Server, clean: Connection) -> None:
+async def test_the_remaining_statements_run_after_a_crash(server: Server, clean: Connection) -> None:
     ctx = request(
         {"bar": {"schemas": {"data": {}, "plain": {"defaultRoles": False}}, "extensions": {"hstore": "data"}}}
     )
@@ -160,9 +160,7 @@ async def test_a_new_schema_does_not_change_which_table_an_application_finds(ser
     assert paths == {"bar_reader": '"$user", more, data, archive', "bar_writer": '"$user", data, more, archive'}
 
 
-async def test_a_login_and_a_schema_of_later_have_the_rights_of_the_first_day(
-    server: Server, clean: Connection
-) -> None:
+async def test_a_later_login_and_schema_get_the_same_privileges(server: Server, clean: Connection) -> None:
     """The Zalando operator sets default privileges only when it creates a database or a schema (spec lifecycle
     W-23).
     """
@@ -218,7 +216,7 @@ async def test_a_previous_owner_keeps_working(server: Server, clean: Connection)
         await session.execute("CREATE TABLE data.mine (id int)")
 
 
-async def test_a_table_that_a_person_hid_stays_hidden(server: Server, clean: Connection) -> None:
+async def test_privileges_that_a_user_revoked_on_a_table_stay_revoked(server: Server, clean: Connection) -> None:
     ctx = request({"bar": {"schemas": {"data": {}}}})
     await settle(server, clean, ctx)
     async with as_role(server, "bar_data_owner") as session:
@@ -239,7 +237,7 @@ async def test_the_schema_public_keeps_its_owner_and_can_be_used(server: Server,
         await session.execute("SELECT * FROM public.mine")
 
 
-async def test_extensions_come_move_and_are_updated(server: Server, clean: Connection) -> None:
+async def test_extensions_are_created_moved_and_updated(server: Server, clean: Connection) -> None:
     def with_extension(schema: str) -> Context:
         return request({"bar": {"extensions": {"hstore": schema}, "schemas": {"data": {}, "more": {}}}})
 
@@ -261,7 +259,7 @@ async def test_extensions_come_move_and_are_updated(server: Server, clean: Conne
 
 
 @pytest.mark.parametrize("server", [16], indirect=True, ids=["pg16"])
-async def test_an_extension_without_a_way_to_the_new_version_is_left_alone(server: Server, clean: Connection) -> None:
+async def test_an_extension_without_an_update_path_is_left_alone(server: Server, clean: Connection) -> None:
     ctx = request({"bar": {"extensions": {"hstore": "data"}}})
     await settle(server, clean, ctx)
     async with connect(server.address("bar"), writable=True) as inside:

@@ -65,7 +65,7 @@ async def test_a_previous_login_hands_over_its_objects_and_is_dropped(conn: Conn
         f"ALTER DEFAULT PRIVILEGES FOR ROLE {LOGIN} GRANT SELECT ON TABLES TO reader",
     ],
 )
-async def test_rights_of_its_own_are_seen(conn: Connection, shop: Connection, own: str) -> None:
+async def test_direct_privileges_of_a_previous_login_are_detected(conn: Connection, shop: Connection, own: str) -> None:
     await shop.execute("CREATE TABLE s.u ()")
     await shop.execute(own)  # type: ignore[call-overload]
     assert (await read_catalogs(conn, ["app"])).roles[LOGIN].needed_in == {"shop"}

@@ -153,7 +153,7 @@ async def test_manual_grants_stay(clean: Connection) -> None:
     assert foo.settings == {"work_mem": "1GB", "custom.text": "a=b, 'c'", "log_statement": "all"}
 
 
-async def test_password_of_another_value_is_put_back(clean: Connection, server: Server) -> None:
+async def test_a_changed_password_is_restored(clean: Connection, server: Server) -> None:
     desired = role("foo", "LOGIN")
     await settle(clean, [desired])
     await clean.execute("ALTER ROLE foo PASSWORD 'forgotten'")
@@ -187,7 +187,7 @@ async def test_memberships_and_administrators(clean: Connection) -> None:
     assert [step.describe() for step in steps] == ["make role/admin administrator of role/z_group"]
 
 
-async def test_circle_is_untied(clean: Connection) -> None:
+async def test_a_circular_membership_is_resolved(clean: Connection) -> None:
     await clean.execute("CREATE ROLE admin")
     await settle(clean, [role("owner", "LOGIN", admin="admin")])
     _, after = await settle(clean, [role("owner", "LOGIN", admin="admin", member_of=("admin",))])
@@ -249,7 +249,7 @@ async def test_created_meanwhile_is_altered(clean: Connection, server: Server) -
         pass
 
 
-async def test_one_refused_step_does_not_hold_back_the_others(clean: Connection) -> None:
+async def test_one_refused_step_does_not_block_the_others(clean: Connection) -> None:
     steps = [
         GrantMembership(reason="", role="missing", group="nothing"),
         SetRoleSetting(reason="", role="postgres", setting="no_such_setting", value="1"),
@@ -263,7 +263,7 @@ async def test_one_refused_step_does_not_hold_back_the_others(clean: Connection)
 
 
 async def test_neither_password_nor_verifier_is_recorded(clean: Connection, server: Server) -> None:
-    """The server records every statement, and the one that fails too; it still does so afterwards."""
+    """The server logs every statement, including failed ones, and still does so afterwards."""
     earlier = len(server.log.read_text())
     password = draw_password()
     step = CreateRole(reason="", role="quiet", flags=("LOGIN",), password=password, method=SCRAM)

@@ -60,7 +60,7 @@ async def test_the_expiry_of_a_certificate_is_known_for_any_signer_and_after_it_
 
 
 def _expired(pair: Pair, folder: Path) -> Pair:
-    """The same key with a certificate of the past, which only ``openssl ca`` makes."""
+    """Return an expired certificate for the same key. Only ``openssl ca`` can create one."""
     (folder / "index").touch()
     (folder / "serial").write_text("01\n")
     (folder / "key").write_text(pair.key.reveal())

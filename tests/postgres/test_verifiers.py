@@ -67,7 +67,7 @@ async def test_verifier_made_here(conn: Connection, server: Server, method: str)
 async def test_any_password_that_is_prepared_here_lets_its_role_in(
     conn: Connection, server: Server, password: str
 ) -> None:
-    """The server and libpq prepare it, too, each for itself."""
+    """The server and libpq each apply SASLprep themselves."""
     made = (await make_verifier("guest", Secret(password), SCRAM)).reveal()
     await conn.execute("DROP ROLE IF EXISTS guest")
     await conn.execute(sql.SQL("CREATE ROLE guest LOGIN PASSWORD {}").format(sql.Literal(made)))
@@ -103,7 +103,7 @@ def test_verifiers_are_not_shown() -> None:
     assert "0000" not in f"{Verifier('md5' + '0' * 32)!r}{Verifier('md5' + '0' * 32)}"
 
 
-def test_drawn_passwords() -> None:
+def test_generated_passwords() -> None:
     drawn = {draw_password().reveal() for _ in range(100)}
     assert len(drawn) == 100
     assert all(len(password) == 64 and password.isalnum() and password.isascii() for password in drawn)

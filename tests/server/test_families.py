@@ -54,7 +54,7 @@ def member(name: str, status: str) -> Pod:
             {"a-0": '{"role":"standby_leader","xlog_location":9}', "a-1": '{"role":"replica","xlog_location":9}'},
             {"a-1": 0},
         ),
-        # A replica's position may be the younger one of the two.
+        # A replica's position may be the more recent one.
         (
             {"a-0": '{"role":"primary","xlog_location":9}', "a-1": '{"role":"sync_standby","xlog_location":11}'},
             {"a-1": 0},
@@ -121,7 +121,7 @@ def test_unknown_values_have_no_series() -> None:
     ],
     ids=["archived", "refused", "no backup", "no archive"],
 )
-def test_until_when_a_cluster_can_be_recovered(archive: Any, expected: float | str | None) -> None:
+def test_the_latest_recoverable_time_is_exported(archive: Any, expected: float | str | None) -> None:
     status = json.dumps({"role": "primary", "timeline": 7, "tags": {"archive": archive}})
     patroni = by_their_pods([member("a-0", status)])
     found = families(patroni=patroni)
@@ -145,7 +145,7 @@ def test_catalog_values_are_kept_until_they_are_read_again() -> None:
 
 
 @pytest.mark.parametrize("count", [0, 1, AT_ONCE, AT_ONCE + 1, 3 * AT_ONCE])
-def test_a_long_family_is_the_same_in_pieces(count: int) -> None:
+def test_a_long_family_is_the_same_when_streamed(count: int) -> None:
     family = GaugeMetricFamily("pgherd_x", "Two\nlines.", labels=["name"])
     for number in range(count):
         family.add_metric([f'{number} "\n\\'], number)
@@ -156,7 +156,7 @@ def test_a_long_family_is_the_same_in_pieces(count: int) -> None:
     assert max(piece.count(b"pgherd_x{") for piece in told) <= AT_ONCE
 
 
-async def test_the_oldest_that_waits_is_the_one_that_was_added_first() -> None:
+async def test_the_oldest_waiting_key_is_the_one_added_first() -> None:
     queue: Queue[str] = Queue()
     assert queue.oldest == 0
     queue.add("a", Priority.RESYNC)
@@ -164,7 +164,7 @@ async def test_the_oldest_that_waits_is_the_one_that_was_added_first() -> None:
     queue.add("b")
     since = queue.oldest
     assert since >= 0.02
-    queue.add("a")  # lifted, but it has waited all the same
+    queue.add("a")  # its priority was raised, but its waiting time counts
     assert queue.oldest >= since
     taken = [await queue.get(), await queue.get()]
     assert sorted(taken) == ["a", "b"]
@@ -192,7 +192,7 @@ def plan(*steps: Step, blocked: int = 0) -> Plan:
     return Plan(KEY, (Section("members", steps, tuple(Blocked("x", "y") for _ in range(blocked))),))
 
 
-def test_a_plan_is_noted_with_what_came_of_it() -> None:
+def test_a_plan_is_recorded_with_its_result() -> None:
     delete = Delete(kind="Pod", namespace="herd", name="x", uid="1", reason="because")
     wait = Wait(seconds=1, reason="because")
     counters = PassCounters()

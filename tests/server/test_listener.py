@@ -28,18 +28,18 @@ from server.conftest import World, until
         ("off", None),
     ],
 )
-def test_a_place_is_read(text: str, binding: Binding | None) -> None:
+def test_a_listen_address_is_parsed(text: str, binding: Binding | None) -> None:
     assert parse_binding(text) == binding
     assert binding is None or parse_binding(str(binding)) == binding
 
 
 @pytest.mark.parametrize("text", ["", "8080", "127.0.0.1", "::1:8080", ":65536", ":-1", ":x", "a:", ":²"])
-def test_any_other_is_refused_with_the_cure(text: str) -> None:
+def test_an_invalid_address_is_refused_with_a_fix(text: str) -> None:
     with pytest.raises(PgherdError, match=r"--listen .*must be ADDRESS:PORT"):
         parse_binding(text)
 
 
-def test_outside_of_a_pod_no_two_operators_meet() -> None:
+def test_operators_outside_pods_do_not_collide() -> None:
     assert usual_binding(8080, in_pod=True) == Binding("", 8080)
     assert usual_binding(8080, in_pod=False) == Binding("127.0.0.1", 0)
 
@@ -75,7 +75,7 @@ async def test_a_port_that_is_taken_is_waited_for(caplog: pytest.LogCaptureFixtu
     socket.create_server((place.address, place.port)).close()  # the port is free again
 
 
-async def test_a_connection_that_asks_nothing_does_not_keep_it_from_ending() -> None:
+async def test_an_idle_connection_does_not_block_the_shutdown() -> None:
     started, asked = asyncio.Event(), asyncio.Event()
 
     async def never(_: BaseRequest) -> Response:
@@ -119,7 +119,7 @@ async def test_a_taken_port_is_named_and_the_operator_works(world: World) -> Non
             assert not operator.url
 
 
-async def test_off_is_off_and_nonsense_ends_the_start(world: World) -> None:
+async def test_off_disables_the_listener_and_an_invalid_value_stops_the_start(world: World) -> None:
     async with world.operator("--listen", "off") as operator:
         await until(lambda: world.holder(), "it leads")
         assert "probes and metrics" not in operator.said

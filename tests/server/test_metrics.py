@@ -111,7 +111,7 @@ async def _counted(operator: Operator, name: str, **labels: str) -> bool:
     return bool((await operator.scrape()).get(name, **labels))
 
 
-async def test_failures_are_counted_and_what_waits_is_shown(world: World) -> None:
+async def test_failures_are_counted_and_waiting_changes_are_shown(world: World) -> None:
     world.cluster.faults.add("status", verb="patch", resource="services", code=403, times=0)
     world.create_cluster("acid-a")
     async with world.serving() as operator:

@@ -11,7 +11,7 @@ from event_streams import EVENT_STREAMS
 from server.conftest import NAMESPACE, RESOURCES, World, until
 
 
-async def test_it_lives_before_it_is_ready_and_is_ready_when_all_is_listed(world: World) -> None:
+async def test_the_operator_is_live_before_it_is_ready_and_ready_when_all_is_listed(world: World) -> None:
     # Refused, not hanging: the operator asks again after a second or so, when the rule is gone.
     world.cluster.faults.add("status", verb="list", resource="pods", code=503, times=0)
     async with world.serving() as operator:
@@ -27,7 +27,9 @@ async def test_it_lives_before_it_is_ready_and_is_ready_when_all_is_listed(world
         assert await operator.ask("/readyz") == (200, "OK")
 
 
-async def test_it_is_dead_while_the_api_server_is_silent(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_operator_is_not_live_while_the_api_server_is_unreachable(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The server's own interval is a minute; with a shorter one the same is seen in seconds."""
     monkeypatch.setattr(localkube.watch_stream, "BOOKMARK_SECONDS", 0.2)
     async with world.serving(PGHERD_SILENCE="4") as operator:
@@ -67,7 +69,7 @@ async def test_a_standby_is_ready_and_leads_as_soon_as_the_leader_is_stopped(wor
             assert (await standby.scrape()).get("pgherd_clusters") == 0
 
 
-async def test_pages_answer_as_the_reference_does_and_change_nothing(world: World) -> None:
+async def test_pages_answer_like_the_zalando_operator_and_change_nothing(world: World) -> None:
     async with world.serving("--listen", "127.0.0.1:0") as operator:
         await until(lambda: operator.says("/readyz/", 200), "it is ready")
         assert await operator.ask("/readyz/") == (200, "OK")

@@ -165,7 +165,7 @@ def test_the_token_opens_the_configuration_and_an_absent_one_opens_nothing() -> 
     assert not may_read_all(request("10.0.0.7", " "), Secret(""))
 
 
-def test_only_what_the_web_interface_reads_is_open() -> None:
+def test_only_the_endpoints_of_the_web_interface_are_open() -> None:
     assert open_part(default_configuration()) == {"controller": {}, "operator": {"WatchedNamespace": ""}}
 
 
@@ -200,7 +200,7 @@ def test_durations_read_as_in_go(duration: str, text: str) -> None:
     assert go_duration(parse_duration(duration)) == text
 
 
-def test_a_talkative_cluster_leaves_room_for_the_others_and_memory_is_bounded() -> None:
+def test_a_noisy_cluster_leaves_room_for_the_others_and_memory_is_bounded() -> None:
     quiet, loud = Key("herd", "quiet"), Key("herd", "loud")
     logger = logging.getLogger("pgherd.test")
     with LogLines() as lines:

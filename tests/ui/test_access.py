@@ -71,7 +71,7 @@ def test_another_site_cannot_change_anything(browser: TestClient, links: list[st
     assert browser.post("/", headers={"origin": HERE}).text == "a page"
 
 
-def test_a_strangers_name_for_this_machine_is_refused(browser: TestClient, links: list[str]) -> None:
+def test_a_foreign_host_name_is_refused(browser: TestClient, links: list[str]) -> None:
     assert browser.get(links[0], headers={"host": "evil.example:8081"}).status_code == 421
 
 
@@ -80,7 +80,7 @@ def test_a_host_that_resembles_an_open_path_opens_nothing(browser: TestClient, h
     assert browser.get("/", headers={"host": host}).status_code in (400, 421)
 
 
-def test_no_page_may_load_or_run_what_is_not_ours(browser: TestClient, links: list[str]) -> None:
+def test_pages_load_and_run_only_our_own_assets(browser: TestClient, links: list[str]) -> None:
     policy = browser.get(links[0]).headers["content-security-policy"]
     assert "default-src 'none'" in policy
     assert "unsafe" not in policy

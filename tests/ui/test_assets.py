@@ -17,7 +17,7 @@ BUDGET = 60_000
 """Compressed bytes of a first visit without fonts and without the page itself."""
 
 
-def test_files_of_others_are_those_that_were_published() -> None:
+def test_third_party_files_are_unchanged() -> None:
     files = {
         Path(path).name: checksum
         for it in json.loads((VENDOR / "list.json").read_text())

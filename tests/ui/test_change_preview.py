@@ -25,7 +25,7 @@ RESOURCE = {
 }
 
 
-def test_a_person_edits_what_people_write() -> None:
+def test_the_editor_shows_only_user_written_fields() -> None:
     assert yaml.safe_load(editable(RESOURCE)) == {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -51,7 +51,7 @@ def test_faults_are_shown_at_their_lines() -> None:
     assert not read("", "default", "acid-demo").usable
 
 
-def test_only_what_differs_is_sent() -> None:
+def test_only_differences_are_sent() -> None:
     spec = RESOURCE["spec"]
     assert merge_patch(spec, spec) == {}
     after = {**spec, "numberOfInstances": 3, "postgresql": {"version": "18"}, "users": {"app": []}}

@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.long, pytest.mark.xdist_group("fleet-console")]
 
 CLUSTERS, NAMESPACES, PER_PAGE = 1000, 40, 50
 ENOUGH = 0.3
-"""Seconds of the server's processor for a page."""
+"""Server CPU seconds for one page."""
 SOON = 1.5
 """Seconds until a remote user sees the first content."""
 TELLING = [
@@ -113,7 +113,7 @@ def clusters(fleet: tuple[Fleet, Any]) -> Fleet:
 
 
 def served_in(visitor: Visitor, page: Page, path: str) -> float:
-    """Seconds of the console's processor for a page. Other work on this machine does not count."""
+    """Return the console's CPU seconds for a page. Other work on this machine does not count."""
     console = psutil.Process(visitor.console.pid)
     before = sum(console.cpu_times()[:2])
     page.goto(f"{visitor.origin}{path}")
@@ -291,7 +291,7 @@ def test_lists_are_accessible(visitor: Visitor, axe: str, scheme: str) -> None:
     assert heard == []
 
 
-def test_lists_work_without_scripts_on_a_telephone(visitor: Visitor) -> None:
+def test_lists_work_without_scripts_on_a_phone(visitor: Visitor) -> None:
     page = visitor.open("/", java_script_enabled=False, viewport=SMALLEST)
     page.get_by_label("Filter").fill("team-3")
     page.get_by_role("button", name="Filter").click()

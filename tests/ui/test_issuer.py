@@ -99,7 +99,7 @@ async def arrive(server: Dishonest) -> Callable[..., Any]:
     return run
 
 
-async def test_an_honest_token(server: Dishonest, arrive: Callable[..., Any]) -> None:
+async def test_a_valid_token(server: Dishonest, arrive: Callable[..., Any]) -> None:
     proof = await arrive(lambda nonce: server.token(server.claims(nonce)))
     assert proof.login("email") == "ann@example.org"
     assert len(server.asked["code_verifier"]) > 40
@@ -118,7 +118,7 @@ async def test_an_honest_token(server: Dishonest, arrive: Callable[..., Any]) ->
     ],
     ids=str,
 )
-async def test_a_token_that_was_made_for_something_else(
+async def test_a_token_for_another_purpose_is_refused(
     server: Dishonest, arrive: Callable[..., Any], lie: Claims
 ) -> None:
     def token(nonce: str) -> str:
@@ -158,7 +158,7 @@ async def test_a_response_to_an_unknown_sign_in(server: Dishonest) -> None:
     assert server.asked == {}, "the code was not even tried"
 
 
-async def test_an_issuer_that_calls_itself_another(server: Dishonest) -> None:
+async def test_an_issuer_with_another_name_is_refused(server: Dishonest) -> None:
     server.called = "https://another.example"
     with pytest.raises(PgherdError, match="calls itself"):
         await Issuer(Client(server.url, CONSOLE)).begin(visit("", {}), "http://console/signed-in")

@@ -29,7 +29,7 @@ BEGUN = {"users": {"foo": []}, "numberOfInstances": 2, "postgresql": {"version":
     ],
     ids=str,
 )
-def test_only_what_was_edited_is_sent(
+def test_only_edited_fields_are_sent(
     mine: dict[str, Any], theirs: dict[str, Any], patch: dict[str, Any], collisions: tuple[str, ...]
 ) -> None:
     edited = {key: value for key, value in {**BEGUN, **mine}.items() if value is not None}

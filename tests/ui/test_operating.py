@@ -14,6 +14,6 @@ from pgherd.ui.pages.operations import OPERATIONS
         ("rotate", "app", "Rotate the password now"),
     ],
 )
-def test_a_button_says_which_member_it_is_about(word: str, value: str, button: str) -> None:
+def test_a_button_names_its_member(word: str, value: str, button: str) -> None:
     """The list next to it may show another change, whose plan the user has not seen."""
     assert OPERATIONS[word].button(value) == button

@@ -12,7 +12,7 @@ NOW = datetime(2026, 3, 2, 12, 0, tzinfo=UTC)
 
 
 def test_times_at_both_ends_stay_inside() -> None:
-    """A text in the middle of its place would reach over the edge."""
+    """A centered label would extend beyond the edge."""
     window = Window(NOW - timedelta(minutes=45, seconds=30), NOW)
     line = timeline(ArchiveContent([], [window]), [window], None, Clock(NOW, "UTC"))
     assert line is not None

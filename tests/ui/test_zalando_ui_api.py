@@ -72,7 +72,7 @@ def test_a_base_backup_names_its_segments() -> None:
     ],
     ids=str,
 )
-def test_an_update_changes_what_it_names(desired: dict[str, Any], patch: dict[str, Any]) -> None:
+def test_an_update_changes_only_its_fields(desired: dict[str, Any], patch: dict[str, Any]) -> None:
     assert patch_of(desired, SPEC) == patch
 
 
@@ -84,14 +84,14 @@ def test_unusable_values_are_named(wrong: dict[str, Any]) -> None:
         patch_of(wrong, SPEC)
 
 
-def test_a_new_cluster_has_a_name_and_a_place() -> None:
+def test_a_new_cluster_needs_a_name_and_a_namespace() -> None:
     check_name({"name": "acid-shop", "namespace": "default"})
     for metadata in ({"name": "a", "namespace": "default"}, {"name": "acid-shop"}, {}):
         with pytest.raises(ManifestError):
             check_name(metadata)
 
 
-def test_variables_of_the_reference_count() -> None:
+def test_variables_of_the_zalando_ui_apply() -> None:
     environment = {"COST_CORE": "0.1", "OPERATOR_UI_CONFIG": '{"docs_link": "https://docs.example"}', "TEAMS": '["a"]'}
     said = ui_configuration(environment, ["shop"], writes=False)
     assert (said["cost_core"], said["docs_link"], said["min_pods"]) == (0.1, "https://docs.example", 2)

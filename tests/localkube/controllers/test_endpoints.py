@@ -98,7 +98,7 @@ async def test_selected_pods() -> None:
         await reach(address, "")
 
 
-async def test_the_proxy_carries_much_both_ways() -> None:
+async def test_the_proxy_carries_large_transfers_in_both_directions() -> None:
     async with local_machine() as machine:
         address = make_service(machine, "db", selector={"app": "x"})
         make_server(machine, "a")

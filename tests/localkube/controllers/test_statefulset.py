@@ -133,7 +133,7 @@ async def test_update_strategies() -> None:
         await machine.until("done", lambda: status(machine)["currentRevision"] == now["updateRevision"])
 
 
-async def test_a_set_recreated_takes_over_the_pods() -> None:
+async def test_a_recreated_statefulset_adopts_its_pods() -> None:
     async with local_machine() as machine:
         make_set(machine, podManagementPolicy="Parallel")
         await ready(machine, 2)

@@ -143,7 +143,7 @@ def conditions(place: Place) -> dict[str, str]:
     return {entry["type"]: f"{entry['status']} {entry['reason']}" for entry in entries}
 
 
-def test_a_deployment_says_how_many_pods_serve(place: Place) -> None:
+def test_a_deployment_reports_its_available_pods(place: Place) -> None:
     make_deployment(place)
     unready = {"observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "unavailableReplicas": 2}
     eventually(lambda: counts(place) == unready, "the status names two pods")
@@ -163,7 +163,7 @@ def test_a_deployment_says_how_many_pods_serve(place: Place) -> None:
     eventually(lambda: conditions(place) == serving, "it is no longer available")
 
 
-def test_a_rollout_that_does_not_get_on_is_late(place: Place) -> None:
+def test_a_stalled_rollout_exceeds_its_deadline(place: Place) -> None:
     make_deployment(place, progressDeadlineSeconds=1)
     late = "False ProgressDeadlineExceeded"
     eventually(lambda: conditions(place)["Progressing"] == late, "the deadline has passed")
@@ -189,7 +189,7 @@ def test_a_new_template_replaces_pod_by_pod(place: Place) -> None:
     all_ready(place)
     eventually(lambda: counts(place).get("readyReplicas") == 2, "both are ready")
     place.patch("deployments/d", {"spec": {"template": template("new")}})
-    # A quarter of two: one pod more, none less.
+    # With 25 % of two replicas, there is one surge pod and none is unavailable.
     eventually(lambda: images(place) == ["i", "i", "new"], "one more")
     all_ready(place)
     eventually(lambda: images(place) == ["i", "new", "new"], "an old one has gone, a second new one has come")
@@ -277,10 +277,10 @@ def jobs(place: Place) -> list[str]:
     return sorted(job["metadata"]["name"] for job in place.get("jobs")["items"])
 
 
-def test_a_cron_job_makes_up_for_the_last_time_that_was_missed(place: Place) -> None:
+def test_a_cron_job_catches_up_on_the_last_missed_run(place: Place) -> None:
     make_cron_job(place)
     place.patch("cronjobs/c", {"spec": {"suspend": False}})
-    # Listed before anything else is written: a controller whose write of it comes second does not try again.
+    # List before any other write, because a controller does not retry after a conflict.
     status = eventually(lambda: (s := place.get("cronjobs/c")["status"]).get("active") and s, "a job is listed")
     place.patch("cronjobs/c", {"spec": {"suspend": True}})
     first = place.get(f"jobs/{jobs(place)[0]}")
@@ -292,7 +292,7 @@ def test_a_cron_job_makes_up_for_the_last_time_that_was_missed(place: Place) -> 
     assert len(jobs(place)) <= 2
 
 
-def test_a_job_that_runs_forbids_the_next(place: Place) -> None:
+def test_a_running_job_blocks_the_next(place: Place) -> None:
     make_cron_job(place, concurrencyPolicy="Forbid")
     place.patch("cronjobs/c", {"spec": {"suspend": False}})
     first = eventually(lambda: jobs(place), "a job")

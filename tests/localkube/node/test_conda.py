@@ -32,7 +32,7 @@ def patchelf() -> conda.Program:
     return program
 
 
-def test_programs_know_where_they_are() -> None:
+def test_programs_are_relocated() -> None:
     """The build prefix is replaced: a path that ends a text, and several within one."""
     place = binaries(18)
     if not place.name.startswith("18.") or "-" not in place.name:
@@ -46,12 +46,12 @@ def test_programs_know_where_they_are() -> None:
 
 @pytest.mark.parametrize("major", packages.MAJORS)
 def test_no_older_minor_version_is_taken(major: int) -> None:
-    """Data that the wheel's server has written are never opened by one that lacks its corrections."""
+    """Data written by the wheel's server is never opened by a version that lacks its fixes."""
     if program := conda.locked(packages.LOCK, f"postgresql {major}"):
         assert [*map(int, program.version.split("."))] >= [*map(int, wheels.PINS[major][0].split(".")[:2])]
 
 
-def test_a_package_that_is_another_is_refused(patchelf: conda.Program, tmp_path: Path) -> None:
+def test_a_package_with_another_checksum_is_refused(patchelf: conda.Program, tmp_path: Path) -> None:
     changed = replace(patchelf, packages=dict.fromkeys(patchelf.packages, "0" * 64))
     with pytest.raises(PackageError, match=r"does not have the expected SHA-256"):
         conda.install(changed, tmp_path / "place")
@@ -79,7 +79,7 @@ def test_a_mirror_that_does_not_answer_is_named_without_its_password(
         ("mirrored_channels: {conda-forge: [https://c.example/forge]}", "https://c.example/forge"),
     ],
 )
-def test_the_channel_is_where_conda_has_it(home: Path, settings: str, address: str) -> None:
+def test_the_channel_comes_from_the_conda_configuration(home: Path, settings: str, address: str) -> None:
     (home / ".condarc").write_text(settings)
     assert conda.address() == address
 

@@ -71,7 +71,7 @@ def test_an_unavailable_pooler_is_reported_with_the_fix(tmp_path: Path, monkeypa
         ({"images": ["a"]}, "images"),
     ],
 )
-def test_a_wrong_file_of_images(config: dict[str, object], place: str) -> None:
+def test_an_invalid_images_file(config: dict[str, object], place: str) -> None:
     if config == {"images": []}:
         assert not Images.from_config(config).known
         return
@@ -79,7 +79,7 @@ def test_a_wrong_file_of_images(config: dict[str, object], place: str) -> None:
         Images.from_config(config)
 
 
-def test_addresses_are_remembered_and_not_soon_given_again(tmp_path: Path) -> None:
+def test_addresses_are_remembered_and_not_reused_soon(tmp_path: Path) -> None:
     addresses = Addresses("127.9.9.0/28", tmp_path / "a.json")
     first = addresses.take("one")
     assert addresses.take("one") == first
@@ -99,7 +99,7 @@ def test_addresses_are_remembered_and_not_soon_given_again(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("major", [16, 17])
-def test_postgresql_once_for_all_who_ask(major: int) -> None:
+def test_postgresql_is_installed_once_for_concurrent_callers(major: int) -> None:
     """One version comes from a wheel and one from conda-forge. Each has all libraries, including its extensions'."""
     with ThreadPoolExecutor() as pool:
         (place,) = set(pool.map(lambda _: binaries(major), range(3)))
@@ -142,6 +142,6 @@ def test_a_container_learns_its_memory_limit(text: str, expected: int | None) ->
     assert memory_limit({"resources": {"limits": {"memory": text}}} if text else {}) == expected
 
 
-def test_a_limit_that_is_no_quantity_is_refused() -> None:
+def test_an_invalid_limit_is_refused() -> None:
     with pytest.raises(ConfigError, match=r"limits\.memory much is no quantity"):
         memory_limit({"resources": {"limits": {"memory": "much"}}})

@@ -101,7 +101,7 @@ def leader(machine: LocalMachine) -> str:
 
 
 async def write(machine: LocalMachine, value: int) -> bool:
-    """A row through the service's address, from within a pod."""
+    """Write a row through the Service from inside a pod."""
     address = machine.api.get("services", "default", "demo")["spec"]["clusterIP"]
     statement = f"insert into t values ({value})"
     command = ["psql", "-h", address, "-U", "postgres", "-tAc", statement]

@@ -1,4 +1,4 @@
-"""localkube as it runs on a machine: a process of its own under the supervisor, killed without warning."""
+"""localkube as a separate process under the supervisor, killed without warning."""
 
 from __future__ import annotations
 

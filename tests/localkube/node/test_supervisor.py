@@ -85,7 +85,7 @@ def test_services_without_a_supervisor_are_stopped_too(home: Path) -> None:
     assert not processes.is_running(pid)
 
 
-def test_other_services_replace_what_runs(home: Path) -> None:
+def test_changed_services_replace_the_running_ones(home: Path) -> None:
     start(home, [WRITER, SLEEPER])
     first = pids(home)
     changed = Service("writer", [*WRITER.command[:2], "import time; time.sleep(999)"])
@@ -102,7 +102,7 @@ print("ends on", signal.Signals(signal.sigwait([signal.SIGTERM, signal.SIGUSR1])
 """
 
 
-def test_another_build_replaces_a_service_without_what_it_does_at_its_end(home: Path) -> None:
+def test_another_build_replaces_a_service_without_running_its_shutdown(home: Path) -> None:
     old, new = (Service("teller", [sys.executable, "-c", TELLER], {"BUILD": build}, "SIGUSR1") for build in "12")
     log = home / "run/teller.log"
     start(home, [old, SLEEPER])
