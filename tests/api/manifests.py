@@ -163,6 +163,7 @@ spec:
   spiloRunAsUser: 101
   podSecurityRestricted: false
   fastFailover: true
+  maxReplicaLag: 16Mi
   hibernated: false
   spiloRunAsGroup: 103
   spiloFSGroup: 103

@@ -596,6 +596,7 @@ BACKUP = {
         backup_proof_schedule="5 4 * * *",
     ),
     "enableLogicalBackup": _spec(enableLogicalBackup=True),
+    "maxReplicaLag": _spec(_POOLERS, maxReplicaLag="16Mi"),
     "hibernated": _spec({**_POOLERS, **_BACKUP}, hibernated=True),
     "logicalBackup_of_manifest": _spec(_BACKUP, logicalBackupSchedule="1 2 * * *", logicalBackupRetention="3 days"),
     "logical_backup_s3": _options(

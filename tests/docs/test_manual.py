@@ -99,7 +99,7 @@ def test_manifests_are_valid() -> None:
 
 
 def test_the_application_uses_a_service_and_a_secret_of_its_cluster() -> None:
-    manifest, application = (text for page, text in examples("yaml") if page == "docs/connect.md")
+    manifest, application, *_ = (text for page, text in examples("yaml") if page == "docs/connect.md")
     rendered = yaml.safe_load_all(pgherd("render", "-f", "-", stdin=manifest))
     children = {(one["kind"], one["metadata"]["name"]): one for one in rendered}
     deployment = yaml.safe_load(application)

@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 
@@ -71,6 +72,7 @@ HEALTHY = {
     "Degraded": "False AsWanted",
     "ConfigurationValid": "True Valid",
     "Paused": "False Automatic",
+    "ReplicaService": "True ReplicasServe: Service acid-demo-repl leads to acid-demo-1",
 }
 
 
@@ -128,8 +130,10 @@ def test_updating_until_the_last_member_is_healthy() -> None:
 
 def test_a_member_that_becomes_unhealthy_is_not_an_update() -> None:
     assert word(LEADER, CRASHING) == "Running"
+    trouble = "container postgres: CrashLoopBackOff: back-off"
     assert conditions(LEADER, CRASHING) == HEALTHY | {
-        "Degraded": "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: back-off)"
+        "Degraded": f"True MembersUnhealthy: acid-demo-1 is not healthy ({trouble})",
+        "ReplicaService": ANY,
     }
     assert conditions(LEADER, ABSENT, spec={"numberOfInstances": 2})["Degraded"] == (
         "True MembersUnhealthy: 1 of 2 members do not exist"
@@ -174,7 +178,7 @@ def broken(previous: str = "Running") -> StatusFacts:
 def test_an_unusable_manifest_reports_nothing_about_its_members() -> None:
     status = derive_status(broken(), NOW)
     assert status["PostgresClusterStatus"] == "UpdateFailed"
-    assert told(status) == HEALTHY | {
+    assert told(status) == {kind: text for kind, text in HEALTHY.items() if kind != "ReplicaService"} | {
         "ConfigurationValid": "False Invalid: spec.volume.size: is no quantity (is 5Gb)",
         "Progressing": "False Invalid: nothing is changed until the manifest can be used",
     }
@@ -329,7 +333,7 @@ def test_transition_times_change_only_with_the_status_of_a_condition() -> None:
     assert again == first
     unhealthy = derive_status(account([LEADER, CRASHING], previous=first), NOW)
     times = {one["type"]: one["lastTransitionTime"] for one in unhealthy["conditions"]}
-    assert times == dict.fromkeys(HEALTHY, THEN) | {"Degraded": NOW}
+    assert times == dict.fromkeys(HEALTHY, THEN) | {"Degraded": NOW, "ReplicaService": NOW}
 
 
 def test_the_same_facts_give_the_same_status() -> None:
@@ -370,7 +374,7 @@ def test_advice_is_a_warning_and_nothing_else() -> None:
         Notice("VersionHeld", Fault("spec.postgresql.version", "has no effect")),
     )
     sentences = "spec.numberOfInstances: is lowered to 3; spec.postgresql.version: has no effect"
-    advised = replace(account([LEADER]), advice=told_once)
+    advised = replace(account([LEADER, REPLICA]), advice=told_once)
     assert told(derive_status(advised, NOW)) == {
         **HEALTHY,
         "ConfigurationValid": f"True Warnings: {sentences}",

@@ -30,6 +30,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.reads import READS
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
@@ -58,6 +59,7 @@ class One:
 
     * ``role``: Patroni's name for it, or "" if Patroni does not know the member.
     * ``pod``: running, starting (no container yet), crashing, terminating or absent.
+    * ``reads``: the label that the replica Service selects if the manifest limits the lag.
     * ``template``: by default that of the live StatefulSet.
     * ``pending``: parameter, old value and new value of each pending restart.
     * ``images``: containers that run another image than the template's.
@@ -76,6 +78,7 @@ class One:
     timeline: int = 1
     pod: str = "running"
     label: str | None = None
+    reads: str = ""
     template: str | None = None
     flagged: bool = False
     pending: tuple[tuple[str, str, str], ...] = ()
@@ -334,7 +337,8 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
             "namespace": KEY.namespace,
             "uid": f"uid-of-{name}",
             "resourceVersion": "6",
-            "labels": {"cluster-name": KEY.name, "spilo-role": member.role_label},
+            "labels": {"cluster-name": KEY.name, "spilo-role": member.role_label}
+            | ({READS: member.reads} if member.reads else {}),
             "annotations": {**annotations, **member.annotations},
             **({"deletionTimestamp": "2026-03-02T11:59:00Z"} if member.pod == "terminating" else {}),
         },

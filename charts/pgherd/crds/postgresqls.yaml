@@ -1587,6 +1587,11 @@ spec:
                 additionalProperties:
                   type: string
                 description: Overrides for the master and master pooler service.
+              maxReplicaLag:
+                type: string
+                pattern: ^[1-9]\d{0,5}[MG]i?$
+                description: Amount of WAL that a replica may have left to replay, such as `16Mi`. The replica service leaves
+                  out replicas that lag more. If no replica remains, it leads to the primary.
               nodeAffinity:
                 type: object
                 properties:

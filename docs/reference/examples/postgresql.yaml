@@ -217,6 +217,9 @@ spec:
   masterPoolerNodePort: 1
   # Overrides for the master and master pooler service.
   masterServiceAnnotations: {"example": "example"}
+  # Amount of WAL that a replica may have left to replay, such as `16Mi`. The replica service leaves
+  # out replicas that lag more. If no replica remains, it leads to the primary.
+  maxReplicaLag: "100Mi"
   # Node affinity of database and pooler pods, merged with `node_readiness_label`.
   nodeAffinity: {}
   # Patroni settings; snake_case because they map one to one to Patroni.

@@ -49,6 +49,8 @@ class ConditionType(StrEnum):
     """The manifest can be read and acted upon as a whole."""
     PAUSED = "Paused"
     """Patroni's maintenance mode is on: there is no automatic failover."""
+    REPLICA_SERVICE = "ReplicaService"
+    """The replica Service leads to at least one replica. Present once the cluster is created, while it has members."""
     DISK_SPACE = "DiskSpace"
     """The members have enough disk space. Present only if the members report their disk usage."""
     RESPONSIVE = "Responsive"
@@ -88,6 +90,10 @@ class Reason(StrEnum):
     POOLERS_UNHEALTHY = "PoolersUnhealthy"
     AUTOMATIC = "Automatic"
     MAINTENANCE_MODE = "MaintenanceMode"
+    REPLICAS_SERVE = "ReplicasServe"
+    PRIMARY_SERVES = "PrimaryServes"
+    NO_ENDPOINTS = "NoEndpoints"
+    SINGLE_MEMBER = "SingleMember"
     ENOUGH = "Enough"
     FILLING = "Filling"
     READ_ONLY = "ReadOnly"
@@ -158,6 +164,12 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.MAINTENANCE_MODE: "Patroni is paused",
         Reason.AUTOMATIC: "Patroni manages the members",
         Reason.UNKNOWN: "Patroni is unreachable",
+    },
+    ConditionType.REPLICA_SERVICE: {
+        Reason.REPLICAS_SERVE: "the message names the replicas that serve reads, and those that lag too much",
+        Reason.PRIMARY_SERVES: "no replica is within spec.maxReplicaLag, so the Service leads to the primary",
+        Reason.NO_ENDPOINTS: "the Service leads to no pod, so connections to it fail",
+        Reason.SINGLE_MEMBER: "the manifest asks for no replica",
     },
     ConditionType.DISK_SPACE: {
         Reason.ENOUGH: "every member has enough disk space",

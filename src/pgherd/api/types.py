@@ -125,6 +125,13 @@ Memory = Annotated[
 ]
 """A memory, volume or huge page size as a string; :func:`pgherd.api.quantity.canonical` makes it Kubernetes' own."""
 
+P_WAL_AMOUNT = r"^[1-9]\d{0,5}[MG]i?$"
+_WAL_FIX = "write whole megabytes or gigabytes, for example 16Mi or 1Gi; the lag is not measured in time"
+WalAmount = Annotated[
+    str, AfterValidator(matching(P_WAL_AMOUNT, "an amount of WAL", _WAL_FIX)), Schema({"pattern": P_WAL_AMOUNT})
+]
+"""At least a megabyte, because the positions of two servers are never read at the same instant."""
+
 Cron = Annotated[str, AfterValidator(matching(P_CRON, "a cron schedule", _CRON_FIX)), Schema({"pattern": P_CRON})]
 WindowText = Annotated[
     str, AfterValidator(matching(P_WINDOW, "a maintenance window", _WINDOW_FIX)), Schema({"pattern": P_WINDOW})

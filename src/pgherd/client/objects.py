@@ -31,6 +31,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         "Degraded": "False",
         "ConfigurationValid": "True",
         "Paused": "False",
+        "ReplicaService": "True",
         "Responsive": "True",
         "Archiving": "True",
         "BackedUp": "True",
@@ -40,6 +41,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         str(conditions[kind]["message"])
         for kind, good in good_statuses.items()
         if kind in conditions and conditions[kind].get("status") != good and conditions[kind].get("message")
+        if conditions[kind].get("reason") != "SingleMember"
     ]
 
 

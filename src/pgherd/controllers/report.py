@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from pgherd.act.outcome import Outcome
-from pgherd.api.conditions import FAILED, ClusterStatus
+from pgherd.api.conditions import FAILED, ClusterStatus, Reason
 from pgherd.controllers.events import EventMessage, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
@@ -27,8 +27,8 @@ from pgherd.planning.passes import PlannedPass, is_deleting
 logger = logging.getLogger(__name__)
 
 PATIENCE = 3
-_ALARMS = ("DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved")
-"""Conditions that also raise a warning event when they are False."""
+_ALARMS = ("ReplicaService", "DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved")
+"""Conditions that also raise a warning event when they are False, unless the manifest asks for that."""
 
 
 def is_transient(error: PgherdError) -> bool:
@@ -108,6 +108,7 @@ class Reporter:
 
         for condition in status["conditions"]:
             is_alarm = condition["type"] in _ALARMS and condition["status"] == "False"
+            is_alarm = is_alarm and condition["reason"] != Reason.SINGLE_MEMBER
             if is_alarm and condition["message"] != _message(previous, condition["type"]):
                 self.tell(observed, EventMessage(condition["reason"], condition["message"], "Warning"))
 

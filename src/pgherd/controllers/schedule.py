@@ -28,6 +28,8 @@ LISTED = 60.0
 """Seconds between checks of ``spec.grants``, because a manual REVOKE causes no event."""
 UNHEALTHY_INTERVAL = 15.0
 """Seconds between passes over an unhealthy cluster."""
+LAG = 5.0
+"""Seconds between checks of ``spec.maxReplicaLag``, because a growing lag causes no event."""
 
 OPERATION = 5.0
 """Seconds between passes while an operation is pending, because a member catching up causes no event."""
@@ -55,6 +57,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = UNHEALTHY_INTERVAL
     if pause is None and planned.context is not None and planned.context.postgresql.spec.grants:
         pause = LISTED
+    if planned.context is not None and planned.context.postgresql.spec.max_replica_lag and planned.observed.instances:
+        pause = LAG if pause is None else min(pause, LAG)
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
     if end.heard or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
+from pgherd.facts.reads import CROSSED
 from pgherd.facts.unknown import Unknown
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
@@ -28,7 +29,7 @@ PATRONI_STATUS = "status"
 START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
-WRITTEN_BY_OTHERS = frozenset({ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS})
+WRITTEN_BY_OTHERS = frozenset({ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS, CROSSED})
 """Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a
 flag in the template would recreate pods forever.
 """
@@ -53,6 +54,8 @@ class Instance:
     node: str = ""
     role: str = ""
     """Value of the role label, which Patroni keeps: ``master`` or ``replica``."""
+    reads: str = ""
+    """Value of the label :data:`pgherd.facts.reads.READS`."""
     running: bool = False
     ready: bool = False
     terminating: bool = False

@@ -14,6 +14,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instanc
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
+from pgherd.facts.reads import READS
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT
 from pgherd.forecast import databases
@@ -273,13 +274,16 @@ def _patch_operation(world: World, step: PatchObject) -> None:
 def _patched_pod(instance: Instance, metadata: Manifest) -> Instance:
     annotations: dict[str, Any] = {**instance.annotations, **(metadata.get("annotations") or {})}
     annotations = {key: value for key, value in annotations.items() if value is not None}
-    role = instance.role if None not in (metadata.get("labels") or {}).values() else ""
+    labels = {**(metadata.get("labels") or {})}
+    reads = labels.pop(READS, instance.reads) or ""
+    role = instance.role if None not in labels.values() else ""
     return replace(
         instance,
         annotations=annotations,
         template=annotations.get(TEMPLATE_DIGEST, instance.template),
         flagged=annotations.get(ROLLING_UPDATE_FLAG) == "true",
         role=role,
+        reads=reads,
     )
 
 

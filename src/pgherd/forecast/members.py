@@ -204,7 +204,7 @@ def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> In
         pending_restart=member.pending_restart,
         pending_changes=member.pending_changes,
         started_at=instance.started_at or world.timestamp,
-        position=0,
+        position=max((one.status.position or 0 for one in world.observed.instances if one.status), default=0),
         streams=not leads,
     )
     label = PRIMARY if leads else REPLICA

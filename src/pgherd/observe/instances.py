@@ -9,6 +9,7 @@ from types import MappingProxyType
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.pods import Pod, troubles
+from pgherd.facts.reads import READS
 from pgherd.facts.unknown import Unknown
 
 POSTGRES = "postgres"
@@ -49,6 +50,7 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         address=pod.status.pod_ip,
         node=pod.spec.node_name,
         role=metadata.labels.get(role_label, ""),
+        reads=metadata.labels.get(READS, ""),
         running=_postgres_runs(pod),
         ready=pod.ready,
         terminating=metadata.deleting,

@@ -20,6 +20,7 @@ from pgherd.facts.services import Endpoints
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.zalando_children import child_differences
+from pgherd.plan.replica_reads import awaits_labels
 from pgherd.plan.steps import Apply, Manifest, Step
 
 MISSING = "it does not exist"
@@ -87,8 +88,9 @@ def plan_services(cluster: Cluster) -> Iterator[Step]:
     endpoints = desired_master_endpoints(cluster.context)
     if endpoints is not None and cluster.live(endpoints) is not None:
         yield from plan_apply(cluster, endpoints)
-    for role in (ServiceRole.MASTER, ServiceRole.REPLICA):
-        yield from plan_apply(cluster, desired_service(cluster.context, role))
+    yield from plan_apply(cluster, desired_service(cluster.context, ServiceRole.MASTER))
+    if not awaits_labels(cluster):
+        yield from plan_apply(cluster, desired_service(cluster.context, ServiceRole.REPLICA))
 
 
 def plan_disruption(cluster: Cluster) -> Iterator[Step]:

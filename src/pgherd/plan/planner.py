@@ -47,6 +47,7 @@ from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
+from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.steps import Step
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
@@ -78,6 +79,8 @@ CONCERNS = (
     Concern("node drain", lambda this: this.node_drain),
     # No dependencies, because the primary Service must never route to two pods.
     Concern("stale primaries", plan_stale_primaries, independent=True),
+    # Not independent: if a member cannot join the replica Service, no other member leaves it.
+    Concern("replica reads", plan_replica_reads),
     discovery := Concern("discovery", plan_discovery),
     # Records the template on each pod, which would be wrong if that template cannot be written.
     marks := Concern("marks", plan_marks, needs=(discovery,)),

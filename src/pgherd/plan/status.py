@@ -26,6 +26,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, Plan
+from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
@@ -102,8 +103,11 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
     )
+    summary = _cluster_status(facts, verdicts)
+    if summary not in _NOT_CREATED:
+        verdicts += tuple(replica_service_conditions(facts.observed, facts.desired))
     return {
-        "PostgresClusterStatus": str(_cluster_status(facts, verdicts)),
+        "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,
         "conditions": [_condition(verdict, facts, now) for verdict in verdicts],
     }

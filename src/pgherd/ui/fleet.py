@@ -149,11 +149,13 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         ("BackupProved", "False", Health.DEGRADED),
         ("Dumped", "False", Health.DEGRADED),
         ("Progressing", "True", Health.CHANGING),
+        ("ReplicaService", "False", Health.DEGRADED),
     )
     for kind, bad, health in checks:
         condition = conditions.get(kind, {})
         reason, message = condition.get("reason"), str(condition.get("message") or condition.get("reason"))
-        if condition.get("status") != bad or reason == Reason.NO_DUMP or (kind == "Ready" and without_members):
+        is_expected = reason in (Reason.NO_DUMP, Reason.SINGLE_MEMBER)
+        if condition.get("status") != bad or is_expected or (kind == "Ready" and without_members):
             continue
         fails = any(words in message for words in _FAILS_AGAIN)
         if fails or (reason == Reason.BLOCKED and any(marker in message for marker in FIX_MARKERS)):

@@ -65,6 +65,7 @@ MEANINGS: Mapping[str, str] = {
     "spec.enableConnectionPooler": "a pooler runs if connectionPooler is present",
     "spec.masterNodePort": "Kubernetes chooses",
     "spec.masterPoolerNodePort": "Kubernetes chooses",
+    "spec.maxReplicaLag": "the replica service leads to all replicas, and never to the primary",
     "spec.patroni.initdb": "auth-host: scram-sha-256 and auth-local: trust",
     "spec.patroni.loop_wait": "the image's default, 10 seconds",
     "spec.patroni.maximum_lag_on_failover": "the image's default, 33554432 bytes",

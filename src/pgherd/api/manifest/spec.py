@@ -28,7 +28,7 @@ from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import Patroni, Server, Tls
 from pgherd.api.manifest.streams import Stream
 from pgherd.api.manifest.volume import AdditionalVolume, Volume
-from pgherd.api.types import Cidr, Cron, Int32, Int64, StringMap, WithoutNulls
+from pgherd.api.types import Cidr, Cron, Int32, Int64, StringMap, WalAmount, WithoutNulls
 
 
 class PostgresqlSpec(ApiModel):
@@ -140,6 +140,10 @@ class PostgresqlSpec(ApiModel):
     """
     master_service_annotations: StringMap | None = Field(default=None, alias="masterServiceAnnotations")
     """Overrides for the master and master pooler service."""
+    max_replica_lag: WalAmount | None = Field(default=None, alias="maxReplicaLag")
+    """Amount of WAL that a replica may have left to replay, such as `16Mi`. The replica service leaves out replicas
+    that lag more. If no replica remains, it leads to the primary.
+    """
     node_affinity: NodeAffinity | None = Field(default=None, alias="nodeAffinity")
     """Node affinity of database and pooler pods, merged with `node_readiness_label`."""
     patroni: Patroni | None = None

@@ -119,6 +119,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.maxReplicaLag",
+        "not available: the replica service leads to all replicas",
+        "available, off by default",
+        "readers can avoid stale data and keep working without replicas",
+        {},
+    ),
+    Difference(
         r"spec\.fastFailover",
         "not available",
         "available, off by default",

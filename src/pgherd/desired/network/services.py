@@ -15,6 +15,7 @@ from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, expand, service_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.security import taken_over_mark
+from pgherd.facts.reads import READS, SERVING
 
 
 def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
@@ -27,7 +28,6 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
     annotations = service_annotations(ctx, role, exposed)
     if role is ServiceRole.MASTER:
         annotations = {**annotations, **taken_over_mark(ctx)}
-    by_patroni = role is ServiceRole.MASTER and not ctx.uses_configmaps
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -37,10 +37,16 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
             labels=with_role(ctx, full_labels(ctx), role),
             annotations=annotations,
         ),
-        "spec": service_spec(
-            ctx, exposed, "postgresql", None if by_patroni else with_role(ctx, base_labels(ctx), role)
-        ),
+        "spec": service_spec(ctx, exposed, "postgresql", _selector(ctx, role)),
     }
+
+
+def _selector(ctx: Context, role: ServiceRole) -> dict[str, str] | None:
+    if role is ServiceRole.MASTER and not ctx.uses_configmaps:
+        return None
+    if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
+        return {**base_labels(ctx), READS: SERVING}
+    return with_role(ctx, base_labels(ctx), role)
 
 
 _DNS_LABEL = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?")

@@ -100,6 +100,9 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
         variable("CONNECTION_POOLER_MAX_CLIENT_CONN", _MAX_CLIENTS),
         variable("CONNECTION_POOLER_MAX_DB_CONN", str(connections)),
     ]
+    if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
+        # Kubernetes keeps the connections to a pod that left the Service, so PgBouncer has to renew them.
+        environment.append(variable("CONNECTION_POOLER_EXTRA_SERVER_LIFETIME", "15"))
     if place.gate:
         environment += _sidecar_environment(ctx, place)
     elif ctx.infrastructure_roles:

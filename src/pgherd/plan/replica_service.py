@@ -1,0 +1,38 @@
+"""Derives the ReplicaService condition from the labels by which the replica Service selects pods."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.facts.observed import Observed
+from pgherd.facts.reads import LAGGING, READS, SERVING
+from pgherd.facts.services import Service
+from pgherd.plan.plan import DerivedCondition
+
+_KIND = ConditionType.REPLICA_SERVICE
+
+
+def replica_service_conditions(observed: Observed, members: int | None) -> Sequence[DerivedCondition]:
+    """Return the condition; none if the cluster should have no members. The message has no changing figures."""
+    name = f"{observed.key.name}-repl"
+    service = observed.child("Service", name)
+    if not members or not isinstance(service, Service) or not isinstance(observed.manifest, Postgresql):
+        return ()
+    is_limited = READS in service.spec.selector
+    ready = [pod for pod in observed.instances if pod.ready and not pod.terminating]
+    targets = [pod for pod in ready if (pod.reads == SERVING if is_limited else pod.role == "replica")]
+    lagging = [pod.name for pod in observed.instances if is_limited and pod.reads == LAGGING]
+    left_out = f"; left out by spec.maxReplicaLag: {', '.join(lagging)}" if lagging else ""
+    if any(pod.role != "master" for pod in targets):
+        message = f"Service {name} leads to {', '.join(pod.name for pod in targets)}{left_out}"
+        return (DerivedCondition(_KIND, True, Reason.REPLICAS_SERVE, message),)
+    if targets:
+        reason, message = Reason.PRIMARY_SERVES, f"Service {name} leads to the primary"
+    else:
+        reason, message = Reason.NO_ENDPOINTS, f"Service {name} leads to no pod"
+    if members == 1:
+        return (DerivedCondition(_KIND, False, Reason.SINGLE_MEMBER, f"{message}, because the cluster has one member"),)
+    fix = "" if is_limited else ". With spec.maxReplicaLag, it would fall back to the primary"
+    return (DerivedCondition(_KIND, False, reason, f"{message}, because no replica is available{left_out}{fix}"),)
