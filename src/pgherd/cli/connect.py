@@ -14,14 +14,15 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
 from pgherd.client.credentials import connection_strings
+from pgherd.client.failover_strings import PORT, Server, failover_strings
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+from pgherd.facts.reads import READS, SERVING
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS, SERVICES
 
-PORT = 5432
 REACHABLE_WITHIN = 1.0
 """Timeout for probing the Service's address, in seconds."""
 
@@ -42,15 +43,14 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
     async with invocation.session() as session:
         members = await read_members(session, name)
         await _target(session, name, members, options.replica)
-        service = await session.kube.get(
-            SERVICES.whole().at(session.namespace, f"{name}-repl" if options.replica else name)
-        )
-        address = str(service["spec"].get("clusterIP") or "")
-        if not options.port and await _is_open(address):
-            _tell(session, name, options, members.superuser, (address, PORT))
+        services = (f"{name}-repl", name) if options.replica else (name, f"{name}-repl")
+        addresses = [await _address(session, service) for service in services]
+        if not options.port and await _is_open(addresses[0]):
+            _tell(session, name, options, members, (addresses[0], PORT), list(filter(None, addresses)))
             return
+        hosts = [f"{service}.{session.namespace}.svc" for service in services]
         server = await asyncio.start_server(partial(_serve, session, name, options.replica), "127.0.0.1", options.port)
-        _tell(session, name, options, members.superuser, server.sockets[0].getsockname())
+        _tell(session, name, options, members, server.sockets[0].getsockname(), hosts)
         output.note("the tunnel is open until Ctrl-C")
         async with server:
             await server.serve_forever()
@@ -73,15 +73,26 @@ async def _target(session: Session, name: str, members: Members, replica: bool) 
     """Name of the pod to connect to. Raises PgherdError if no member qualifies."""
     if not replica:
         return await primary(session, name, members)
-    await find(session, name)
-    for row in members.rows:
-        if row.healthy and not row.leads:
+    if (await find(session, name))["spec"].get("maxReplicaLag"):
+        serving = {pod.metadata.name for pod in members.pods if pod.metadata.labels.get(READS) == SERVING}
+        rows = [row for row in members.rows if row.name in serving]
+    else:
+        rows = [row for row in members.rows if not row.leads]
+    for row in rows:
+        if row.healthy:
             return row.name
     raise PgherdError(f"postgresql {session.namespace}/{name} has no healthy replica. To fix: pgherd status {name}")
 
 
+async def _address(session: Session, name: str) -> str:
+    """Return the address of a Service; empty if it has none."""
+    service = await session.kube.find(SERVICES.whole().at(session.namespace, name))
+    address = str(service["spec"].get("clusterIP") or "") if service is not None else ""
+    return "" if address == "None" else address
+
+
 async def _is_open(address: str) -> bool:
-    if address in ("", "None"):
+    if not address:
         return False
     try:
         async with asyncio.timeout(REACHABLE_WITHIN):
@@ -92,9 +103,17 @@ async def _is_open(address: str) -> bool:
     return True
 
 
-def _tell(session: Session, name: str, options: ConnectOptions, superuser: str, place: tuple[str, int]) -> None:
-    """Print the connection settings in all formats, without the password."""
-    (host, port), user, database = place, options.user or superuser, options.database
+def _server(members: Members, replica: bool) -> Server:
+    if replica:
+        return Server.PREFERABLY_REPLICA
+    return Server.ANY if members.leader is not None and members.leader.role == "standby_leader" else Server.WRITABLE
+
+
+def _tell(
+    session: Session, name: str, options: ConnectOptions, members: Members, place: tuple[str, int], hosts: list[str]
+) -> None:
+    """Print the connection settings in all formats, without the password. ``hosts`` are the Services."""
+    (host, port), user, database = place, options.user or members.superuser, options.database
     inside = f"{name}-repl" if options.replica else name
     facts = {
         "host": host,
@@ -104,6 +123,7 @@ def _tell(session: Session, name: str, options: ConnectOptions, superuser: str, 
         "password": f"pgherd password {name} -n {session.namespace} -U {user}",
         **connection_strings(host, port, database, user),
         "inside the cluster": f"{inside}.{session.namespace}.svc:{PORT}",
+        **failover_strings(hosts, _server(members, options.replica), database, user),
     }
     if options.form.for_programs:
         output.data(facts, options.form)
