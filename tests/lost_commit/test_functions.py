@@ -43,7 +43,7 @@ def changed(token: str, **fields: object) -> str:
 def test_the_answer_follows_the_transaction_and_then_stays(port: int, script: bytes, end: str, verdict: str) -> None:
     ask(port, script.decode(), user="owner")
     with connect(port) as session:
-        session.execute("SET DateStyle = 'SQL, DMY'; SET TimeZone = 'Asia/Kolkata'")
+        session.execute("SET DateStyle = 'SQL, DMY'; SET TimeZone = 5.5")
         token = begin(session)
         assert outcome(port, token) == "in progress"
         session.execute(end)
