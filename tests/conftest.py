@@ -24,6 +24,9 @@ for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
     if signal.getsignal(number) == signal.SIG_IGN:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
 
+UMASK = 0o022
+"""Set after the collection, because importing Patroni restricts it. Servers under other users must read our files."""
+
 
 def pytest_configure(config: pytest.Config) -> None:
     # pytest-xdist would order the groups by their number of tests, which says little about their duration.
@@ -67,3 +70,4 @@ def _keep_group(item: pytest.Item) -> None:
 def pytest_collection_finish() -> None:
     """Exempt the collected tests and imported modules from garbage collection, which would scan them repeatedly."""
     gc.freeze()
+    os.umask(UMASK)
