@@ -24,7 +24,7 @@ from pathlib import Path
 import psycopg
 
 from pgbouncer_server import program
-from pgherd_pooler.pgbouncer import Files, configuration
+from pgherd_pooler.configuration import Files, configuration
 from postgresql_server import SUPERUSER_PASSWORD, Server, binaries, free_port, running_server, unprivileged
 
 SECONDS = 4

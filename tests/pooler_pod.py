@@ -6,12 +6,15 @@ import os
 import shutil
 import subprocess
 import tempfile
+import urllib.error
+import urllib.request
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
 from localkube.node.sandbox import probe
 from pgbouncer_server import program
+from pgherd_pooler.gate import PORT, sign
 from postgresql_server import binaries
 
 PASSWORD = "of the pooler"
@@ -59,3 +62,15 @@ def pooler_pod(
         process.terminate()
         process.wait(60)
         shutil.rmtree(root)
+
+
+def ask_gate(host: str, path: str, password: str = PASSWORD, nonce: str = "") -> str:
+    """Send a signed request. Return the answer, or the status of a refusal."""
+    address = f"http://{host}:{PORT}"
+    nonce = nonce or urllib.request.urlopen(address, timeout=60).read().decode().strip()
+    headers = {"Authorization": f"HMAC-SHA256 {nonce} {sign(password.encode(), nonce, path)}"}
+    request = urllib.request.Request(f"{address}{path}", method="POST", headers=headers)
+    try:
+        return str(urllib.request.urlopen(request, timeout=120).read().decode().strip())
+    except urllib.error.HTTPError as refusal:
+        return str(refusal.code)

@@ -1,7 +1,9 @@
 """Programs of the connection pooler pod.
 
-* ``pgbouncer`` configures PgBouncer from the environment and supervises it.
-* ``gate`` lets the operator pause clients during a switchover.
+* ``main`` starts and stops everything.
+* ``configuration`` turns the environment into PgBouncer's settings, and ``pgbouncer`` runs its processes.
+* ``resolver`` keeps clients waiting while ``server`` finds no usable server.
+* ``gate`` lets the operator pause clients and change settings.
 * ``metrics`` and ``queue`` report what ``console`` reads from PgBouncer.
 
 The pooler image contains only this package and Python's standard library.

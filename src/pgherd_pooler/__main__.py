@@ -3,7 +3,8 @@
 import os
 import sys
 
-from pgherd_pooler.pgbouncer import SettingError, main
+from pgherd_pooler.configuration import SettingError
+from pgherd_pooler.main import main
 
 if __name__ == "__main__":
     try:

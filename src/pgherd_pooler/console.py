@@ -1,4 +1,4 @@
-"""Reads PgBouncer's admin console. The image has no driver, and starting psql every few seconds costs too much."""
+"""Uses PgBouncer's admin console. The image has no driver, and starting psql every few seconds costs too much."""
 
 from __future__ import annotations
 
@@ -17,7 +17,12 @@ Row = dict[str, str]
 
 
 def show(directory: str, port: str, *subjects: str) -> list[list[Row]]:
-    """Return the rows of ``SHOW subject`` for each subject. Raises OSError if PgBouncer does not answer.
+    """Return the rows of ``SHOW subject`` for each subject."""
+    return run(directory, port, *(f"SHOW {subject}" for subject in subjects))
+
+
+def run(directory: str, port: str, *commands: str) -> list[list[Row]]:
+    """Return the rows of each command. Raises OSError if PgBouncer does not answer or refuses one.
 
     ``directory`` is ``unix_socket_dir``, where a leading ``@`` means an abstract socket.
     """
@@ -27,8 +32,8 @@ def show(directory: str, port: str, *subjects: str) -> list[list[Row]]:
         connection.sendall(struct.pack("!ii", 8 + len(_LOGIN), _PROTOCOL_3) + _LOGIN)
         list(_rows(answers))
         results = []
-        for subject in subjects:
-            query = f"SHOW {subject}\0".encode()
+        for command in commands:
+            query = f"{command}\0".encode()
             connection.sendall(b"Q" + struct.pack("!i", 4 + len(query)) + query)
             results.append(list(_rows(answers)))
         connection.sendall(b"X" + struct.pack("!i", 4))

@@ -1,30 +1,37 @@
-"""HTTP endpoint that pauses clients between transactions during a switchover.
+"""HTTP endpoint with which the operator pauses clients and changes settings.
 
 ::
 
-    GET  /                    returns a nonce, valid for one request
-    POST /pause?seconds=15    queues new transactions; answers when the running ones have finished,
-                              or with "busy" after DRAIN_TIMEOUT
-    POST /resume              resumes as soon as the server behind the Service accepts writes
+    GET  /                       returns a nonce, valid for one request
+    POST /pause?seconds=15       queues new transactions; answers when the running ones have finished,
+                                 or with "busy" after DRAIN_TIMEOUT
+    POST /resume                 resumes as soon as the server behind the Service accepts writes
+    GET  /settings               returns the changeable variables as JSON
+    POST /settings?NAME=VALUE    changes them until the container restarts
 
 Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
 
-Requests are signed with the pooler role's password: ``Authorization: HMAC-SHA256 <nonce> <digest>``. The digest covers
-the nonce, a space, and the path with its query. So the password is never sent, and requests cannot be replayed.
+POST requests are signed with the pooler role's password: ``Authorization: HMAC-SHA256 <nonce> <digest>``. The digest
+covers the nonce, a space, and the path with its query. So the password is never sent, and requests cannot be replayed.
 """
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import hmac
+import json
 import secrets
-import subprocess
+import signal
 import threading
 import time
-from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qsl, urlsplit
+
+from pgherd_pooler.configuration import SettingError, pool_mode
+from pgherd_pooler.pgbouncer import PgBouncer
+from pgherd_pooler.server import State
 
 PORT = 8008
 """Default port. In a pod where Patroni already uses it, ``CONNECTION_POOLER_GATE_PORT`` sets another."""
@@ -32,22 +39,16 @@ MAX_PAUSE = 120.0
 DRAIN_TIMEOUT = 5.0
 """Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
 POLL_INTERVAL = 0.05
-NO_CONNECTION = 2
-"""Exit status of psql if it cannot connect. PgBouncer may just be busy, and must not stay paused."""
-WRITABLE = "SELECT NOT pg_catalog.pg_is_in_recovery()"
 
 
 @dataclass
 class Gate:
-    """Pauses and resumes the PgBouncer processes through their admin consoles at ``sockets`` and ``port``.
+    """Pauses clients between transactions: server connections are closed, and the resolver permits no new ones.
 
-    ``environment`` has ``PGHOST``, ``PGUSER`` and ``PGPASSWORD`` for checking the server behind the Service.
+    Without a resolver, PgBouncer's own pause does both.
     """
 
-    sockets: Sequence[str]
-    port: str
-    environment: Mapping[str, str] = field(repr=False)
-    _closing: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    pgbouncer: PgBouncer
     _opens: threading.Timer | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -56,55 +57,47 @@ class Gate:
         with self._lock:
             if self._opens is not None:
                 self._opens.cancel()
-            else:
-                self._closing = [self._console(socket, "PAUSE") for socket in self.sockets]
             self._opens = threading.Timer(min(seconds, MAX_PAUSE), self._resume)
             self._opens.daemon = True
             self._opens.start()
+            if self.pgbouncer.resolver is None:
+                self.pgbouncer.send(signal.SIGUSR1)
+            else:
+                self.pgbouncer.resolver.hold()
         deadline = time.monotonic() + min(DRAIN_TIMEOUT, seconds)
-        while any(process.poll() is None for process in self._closing):
-            if time.monotonic() > deadline:
-                return False
+        while time.monotonic() < deadline:
+            with self._lock, contextlib.suppress(OSError):
+                if self._opens is None:
+                    break
+                # In each round, because a reload of the configuration undoes it.
+                self.pgbouncer.close_server_connections()
+                if not self.pgbouncer.has_server_connections():
+                    return True
             time.sleep(POLL_INTERVAL)
-        return True
+        return False
 
     def open(self) -> None:
         """Resume once the server accepts writes or the pause has expired."""
-        while self._opens is not None and not self._is_writable():
+        while self._opens is not None and self.pgbouncer.server.state() is not State.WRITABLE:
             time.sleep(POLL_INTERVAL)
         self._resume()
 
     def _resume(self) -> None:
         with self._lock:
-            if self._opens is not None:
-                self._opens.cancel()
-                self._opens = None
-                # A delayed PAUSE must not arrive after the RESUME, because nothing would undo it.
-                for process in self._closing:
-                    process.kill()
-                    process.wait()
-                for socket in self.sockets:
-                    while self._console(socket, "RESUME").wait() == NO_CONNECTION:
-                        time.sleep(POLL_INTERVAL)
-
-    def _console(self, socket: str, command: str) -> subprocess.Popen[bytes]:
-        return _psql(
-            self.environment, "-h", socket, "-p", self.port, "-U", "pgbouncer", "-d", "pgbouncer", "-c", command
-        )
-
-    def _is_writable(self) -> bool:
-        return _psql(self.environment, "-d", "postgres", "-c", WRITABLE).communicate()[0].strip() == b"t"
-
-
-def answers(environment: Mapping[str, str]) -> bool:
-    """Return True if the pooler role can log in to the server behind the Service."""
-    return _psql(environment, "-d", "postgres", "-c", "SELECT 1").communicate()[0].strip() == b"1"
-
-
-def _psql(environment: Mapping[str, str], *arguments: str) -> subprocess.Popen[bytes]:
-    environment = {**environment, "PGCONNECT_TIMEOUT": "2", "PGSSLMODE": "prefer"}
-    command = ("psql", "-X", "-A", "-t", "-q", *arguments)
-    return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+            if self._opens is None:
+                return
+            self._opens.cancel()
+            self._opens = None
+            if self.pgbouncer.resolver is not None:
+                self.pgbouncer.resolver.release()
+            # A PgBouncer that does not answer may just be busy, and must not stay paused.
+            while True:
+                with contextlib.suppress(OSError):
+                    self.pgbouncer.keep_server_connections()
+                    break
+                time.sleep(POLL_INTERVAL)
+            if self.pgbouncer.resolver is None:
+                self.pgbouncer.send(signal.SIGUSR2)
 
 
 def serve(gate: Gate, address: tuple[str, int], password: str) -> ThreadingHTTPServer:
@@ -127,6 +120,9 @@ class _Handler(BaseHTTPRequestHandler):
     """Nonce → expiry time."""
 
     def do_GET(self) -> None:
+        if self.path == "/settings":
+            self._answer(200, json.dumps(self.gate.pgbouncer.changeable()))
+            return
         now = time.monotonic()
         for nonce in [nonce for nonce, until in self.nonces.items() if until < now]:
             self.nonces.pop(nonce, None)
@@ -139,14 +135,28 @@ class _Handler(BaseHTTPRequestHandler):
             self._answer(401, "not signed with the password of the poolers' role")
             return
         url = urlsplit(self.path)
-        if url.path == "/pause":
-            seconds = float(parse_qs(url.query).get("seconds", ["15"])[0])
-            self._answer(200, "paused" if self.gate.close(seconds) else "busy")
+        query = dict(parse_qsl(url.query, keep_blank_values=True))
+        if url.path == "/pause" and pool_mode(self.gate.pgbouncer.environment) == "session":
+            self._answer(409, "sessions cannot be paused; use the transaction mode")
+        elif url.path == "/pause":
+            self._answer(200, "paused" if self.gate.close(float(query.get("seconds") or 15)) else "busy")
         elif url.path == "/resume":
             self.gate.open()
             self._answer(200, "open")
+        elif url.path == "/settings":
+            self._change(query)
         else:
-            self._answer(404, "unknown path; use /pause or /resume")
+            self._answer(404, "unknown path; use /pause, /resume or /settings")
+
+    def _change(self, variables: dict[str, str]) -> None:
+        try:
+            self.gate.pgbouncer.change(variables)
+        except SettingError as error:
+            self._answer(400, str(error))
+        except OSError as error:
+            self._answer(503, f"PgBouncer did not reload: {error}")
+        else:
+            self._answer(200, "changed")
 
     def _is_signed(self) -> bool:
         scheme, nonce, digest = (self.headers.get("Authorization", "") + "  ").split(" ")[:3]
@@ -161,7 +171,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Log nothing: PgBouncer itself logs PAUSE and RESUME."""
+        """Log nothing, because the operator asks for the settings in every pass."""
 
 
 def sign(password: bytes, nonce: str, path: str) -> str:

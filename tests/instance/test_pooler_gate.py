@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import signal
 import threading
@@ -17,14 +18,16 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from instance.pods import free_address
-from pgherd_pooler.gate import PORT, sign
-from pgherd_pooler.pgbouncer import whole_cpus
-from pooler_pod import PASSWORD, SETUP, pooler_pod
+from pgherd_pooler import console
+from pgherd_pooler.configuration import whole_cpus
+from pgherd_pooler.gate import PORT
+from pooler_pod import PASSWORD, SETUP, ask_gate, pooler_pod
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-pooler-gate")
 
 HOST = free_address()
+ask = functools.partial(ask_gate, HOST)
 
 
 @pytest.fixture(scope="module")
@@ -71,18 +74,6 @@ def _answers(port: int) -> bool:
             return connection.execute("SELECT 1").fetchone() == (1,)
     except (psycopg.OperationalError, urllib.error.URLError):
         return False
-
-
-def ask(path: str, password: str = PASSWORD, nonce: str = "") -> str:
-    """A signed request; the answer, or the number of the refusal."""
-    address = f"http://{HOST}:{PORT}"
-    nonce = nonce or urllib.request.urlopen(address, timeout=60).read().decode().strip()
-    headers = {"Authorization": f"HMAC-SHA256 {nonce} {sign(password.encode(), nonce, path)}"}
-    request = urllib.request.Request(f"{address}{path}", method="POST", headers=headers)
-    try:
-        return str(urllib.request.urlopen(request, timeout=120).read().decode().strip())
-    except urllib.error.HTTPError as refusal:
-        return str(refusal.code)
 
 
 def waiting(port: int) -> tuple[threading.Thread, list[object]]:
@@ -156,23 +147,23 @@ def children(pid: int, word: str) -> set[int]:
 def test_a_pooler_that_does_not_answer_is_resumed_again(pod: tuple[int, int]) -> None:
     port, main = pod
     assert ask("/pause?seconds=60") == "paused"
-    bouncers, asked_by = children(main, "usr/sbin/pgbouncer"), set[int]()
+    bouncers = children(main, "usr/sbin/pgbouncer")
     assert len(bouncers) == 2
     opening = threading.Thread(target=ask, args=("/resume",))
     try:
         for bouncer in bouncers:
             os.kill(bouncer, signal.SIGSTOP)
         opening.start()
-        deadline = time.monotonic() + 120
-        while len(asked_by) <= len(bouncers):  # one for each of them is the first try
-            assert time.monotonic() < deadline, "there was no second attempt"
-            asked_by |= children(main, "RESUME")
-            time.sleep(0.01)
+        opening.join(console.TIMEOUT + 0.5)
+        assert opening.is_alive()
     finally:
         for bouncer in bouncers:
             os.kill(bouncer, signal.SIGCONT)
     opening.join(120)
     assert _answers(port)
+    with psycopg.connect(host=HOST, port=port, user="pooler", password=PASSWORD, dbname="pgbouncer") as admin:
+        admin.autocommit = True
+        assert ("server_lifetime", "3600") in [row[:2] for row in admin.execute("SHOW CONFIG")]
 
 
 def test_a_running_transaction_is_reported_and_not_cut(pooler: int) -> None:
