@@ -2,8 +2,8 @@
 
 Each Service port listens on the cluster IP only while it has a ready target; otherwise the kernel refuses connections.
 Connections to a target are closed when it leaves the Endpoints, so no client stays on the old primary after a
-switchover. As with kube-proxy, connections to an unready target stay open, so a late probe breaks nothing. A load
-balancer's address is the cluster IP.
+switchover. As with kube-proxy, connections to an unready or terminating pod stay open, so a late probe breaks nothing
+and a pod can drain. A load balancer's address is the cluster IP.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import itertools
 import logging
+from collections.abc import Container
 from dataclasses import dataclass, field
 
 from localkube.api import Api, Event, Object, Status
@@ -117,14 +118,17 @@ class Listener:
         start = next(self._counter) % len(self.targets) if self.targets else 0
         return self.targets[start:] + self.targets[:start]
 
-    async def follow(self, targets: tuple[Target, ...], unready: tuple[Target, ...] = ()) -> None:
-        """New sessions go to ``targets``; those to ``unready`` ones go on.
+    async def follow(
+        self, targets: tuple[Target, ...], unready: tuple[Target, ...] = (), draining: Container[str] = ()
+    ) -> None:
+        """Send new sessions to ``targets``. Those to ``unready`` targets and ``draining`` addresses continue.
 
         :raises OSError: the address or port cannot be listened on.
         """
         self.targets = targets
         for session in [session for session in self.sessions if session.target not in (*targets, *unready)]:
-            session.cut()
+            if session.other is None or session.target is None or session.target[0] not in draining:
+                session.cut()
         if targets and not self._server:
             loop = asyncio.get_running_loop()
             self._server = await loop.create_server(lambda: _Client(self), self.address, self.port, backlog=512)
@@ -183,7 +187,7 @@ class ServiceProxy:
         for (address, port), (targets, unready) in desired.items():
             listener = self._listeners.setdefault((namespace, name, address, port), Listener(address, port))
             try:
-                await listener.follow(targets, unready)
+                await listener.follow(targets, unready, _terminating(api, namespace))
             except OSError as error:
                 LOG.warning("service %s/%s: cannot listen on %s:%d: %s", namespace, name, address, port, error)
                 failed = True
@@ -215,6 +219,12 @@ class ServiceProxy:
                 for port in ports
             }
         return {}
+
+
+def _terminating(api: Api, namespace: str) -> set[str]:
+    """Return the addresses of terminating pods."""
+    pods = (pod for pod in api.list("pods", namespace) if pod["metadata"].get("deletionTimestamp"))
+    return {address for pod in pods if (address := (pod.get("status") or {}).get("podIP"))}
 
 
 def _targets(port: Object, subsets: list[Object], number_of_ports: int, kind: str) -> tuple[Target, ...]:
