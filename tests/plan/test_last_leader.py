@@ -11,10 +11,10 @@ from golden.files import PASSWORD
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
 from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.last_leader import LED
+from pgherd.plan.volumes.last_leader import LED, POSTPONED
 from pgherd.planning.passes import plan_tear_down
 from plan.test_claims import claim
-from plan.worlds import LEADER, NOW, REPLICA, One, deleted, effects, lines, observed, plan
+from plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan
 
 KEEP = {"enable_persistent_volume_claim_deletion": False}
 SWITCH = "switch over from acid-demo-1 to acid-demo-0"
@@ -30,9 +30,9 @@ def claims(*ordinals: int, **led: str) -> list[dict[str, Any]]:
     return made
 
 
-def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni: str = "") -> Plan:
+def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni: str = "", **more: Any) -> Plan:
     around = {"metadata": deleted(), "extra": claims(0, 1) if extra is None else extra, "patroni": patroni}
-    return plan_tear_down(observed(members, **around), configuration(**options), NOW).plan
+    return plan_tear_down(observed(members, **around, **more), configuration(**options), NOW).plan
 
 
 def test_the_leader_switches_over_to_the_member_that_would_start_first() -> None:
@@ -76,6 +76,25 @@ def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
 )
 def test_otherwise_the_cluster_is_deleted_as_usual(members: list[One], around: dict[str, Any]) -> None:
     assert effects(deletion(members, **around)) == ["delete StatefulSet/acid-demo"]
+
+
+def test_the_other_replicas_go_first_if_member_0_is_not_synchronous() -> None:
+    """Only a synchronous standby can take over, and Patroni chooses member 0 once it is the last replica."""
+    synchronous = {"spec": {"numberOfInstances": 3, "patroni": {"synchronous_mode": True}}}
+    first = deletion([REPLICA, LEADER, SYNC], extra=claims(0, 1, 2), **synchronous)
+    assert effects(first) == [MARK, "delete StatefulSet/acid-demo"]
+    assert first.effects[0].patch == {"metadata": {"annotations": {LED: "1", POSTPONED: "true"}}}
+
+    marked = claims(0, 1, 2, member_1="1")
+    marked[1]["metadata"]["annotations"][POSTPONED] = "true"
+    later = {"extra": marked, "without": ["StatefulSet/acid-demo"], **synchronous}
+    assert effects(deletion([REPLICA, LEADER, SYNC], **later)) == ["delete Pod/acid-demo-2"]
+    assert effects(deletion([REPLICA, LEADER], **later)) == []
+    ready = deletion([SYNC, LEADER], **later)
+    assert effects(ready) == [MARK, SWITCH]
+    assert ready.effects[0].patch == {"metadata": {"annotations": {POSTPONED: None}}}, "it is tried once"
+    for never in (REPLICA.but(tags={"nosync": True}), REPLICA.but(state="starting"), REPLICA.but(lag=10**9)):
+        assert effects(deletion([never, LEADER], **later)) == [MARK, "delete Pod/acid-demo-0"]
 
 
 def test_a_later_leader_overrules_an_older_mark() -> None:

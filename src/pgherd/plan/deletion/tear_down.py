@@ -41,7 +41,7 @@ from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.view import View
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
-from pgherd.plan.volumes.last_leader import before_deletion
+from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
 
 FINALIZER = "postgres-operator.acid.zalan.do"
 DELETED = "the cluster was deleted"
@@ -119,11 +119,11 @@ def plan_deletion(observed: Observed, config: OperatorConfiguration, now: dateti
 
 
 def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime) -> Iterator[Step]:
-    last = _last_pod(observed, now)
+    last = awaits_member_0(observed, config) or (_last_pod(observed, now),)
     for group in groups(observed, config):
         if views := members_of(group, observed, config):
             for kind, view in views:
-                if not view.metadata.deleting and (kind, view.metadata.name) != ("Pod", last):
+                if not view.metadata.deleting and not (kind == "Pod" and view.metadata.name in last):
                     yield _delete(kind, view, group)
             yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)
             return

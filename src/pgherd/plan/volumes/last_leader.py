@@ -13,36 +13,42 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.instances import Instance
-from pgherd.facts.members import PatroniCluster
+from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.handover import hand_over
+from pgherd.plan.leadership.candidates import objection
+from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
 LED = "pgherd.io/led"
 """Annotation on the leader's claim at deletion. Its value is the timeline, and the highest one wins."""
+POSTPONED = "pgherd.io/switchover-postponed"
+"""Annotation beside it, while the switchover waits for member 0 to become synchronous."""
 RECHECK = 10.0
 
 
 def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:
-    """Mark the leader's volume and switch over to member 0, in a pass before any pod is deleted.
+    """Mark the leader's volume and switch over to member 0, before either of their pods is deleted.
 
     The switchover is tried only once, so a refusal does not block the deletion. A leader that is still being promoted
     is marked too, but cannot switch over.
     """
-    leader, patroni = observed.leader, observed.patroni
-    if config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_temporary_clone:
+    leader, patroni = _leader(observed, config), observed.patroni
+    if leader is None:
         return
-    if leader is None or not (leader.is_healthy or leader.refuses_writes):
-        return
-    marks = tuple(_mark_newest(observed, leader))
-    yield from marks
-    if leader.ordinal and leader.is_healthy and marks and isinstance(patroni, PatroniCluster):
+    is_due = _is_due(observed, leader)
+    postponed = bool(awaits_member_0(observed, config))
+    yield from _mark_newest(observed, leader, postponed=postponed)
+    if postponed:
+        yield Wait(reason="member 0 becomes the synchronous standby once the other replicas are gone", seconds=RECHECK)
+    elif leader.ordinal and leader.is_healthy and is_due and isinstance(patroni, PatroniCluster):
         others = {instance.name: "would not start first" for instance in observed.instances if instance.ordinal}
         first = f"{observed.key.name}-0"
         reason = f"the cluster was deleted, its volumes stay, and a new one would start with {first}"
@@ -52,18 +58,52 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
             yield Wait(reason="switching over to member 0 first", seconds=RECHECK)
 
 
-def _mark_newest(observed: Observed, leader: Instance) -> Iterator[PatchObject]:
+def awaits_member_0(observed: Observed, config: OperatorConfiguration) -> tuple[str, ...]:
+    """Return the leader and member 0 if they must outlast the other pods, so that member 0 becomes synchronous."""
+    leader, patroni, first = _leader(observed, config), observed.patroni, f"{observed.key.name}-0"
+    if leader is None or leader.member is None or not leader.is_healthy or not _is_due(observed, leader):
+        return ()
+    if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown) or patroni.dynamic.get("pause"):
+        return ()
+    member = next((instance.member for instance in observed.instances if instance.name == first), None)
+    if member is None or member.role is not MemberRole.REPLICA or first in unfit(observed):
+        return ()
+    is_eligible = not member.tags.get("nosync") and str(member.tags.get("sync_priority")) != "0"
+    as_it_is, if_synchronous = (
+        objection(replace(member, role=role), leader.member, patroni.dynamic)
+        for role in (MemberRole.REPLICA, MemberRole.SYNC_STANDBY)
+    )
+    return (leader.name, first) if is_eligible and as_it_is and not if_synchronous else ()
+
+
+def _leader(observed: Observed, config: OperatorConfiguration) -> Instance | None:
+    """Return the leader if its volume stays and has the newest data."""
+    leader = observed.leader
+    if config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_temporary_clone:
+        return None
+    return leader if leader is not None and (leader.is_healthy or leader.refuses_writes) else None
+
+
+def _is_due(observed: Observed, leader: Instance) -> bool:
+    """True if the switchover has not been tried: the leader's claim lacks its mark, or has :data:`POSTPONED`."""
+    return any(_mark_newest(observed, leader, postponed=False))
+
+
+def _mark_newest(observed: Observed, leader: Instance, *, postponed: bool) -> Iterator[PatchObject]:
     """Mark the leader's claim. This is unnecessary if the leader is member 0 and no claim has a mark."""
     kept = kept_claims(observed)
-    mark = str(leader.member.timeline) if leader.member is not None else ""
     is_needed = leader.ordinal or any(LED in claim.metadata.annotations for claim in kept.values())
-    if leader.ordinal in kept and is_needed and _mark(kept[leader.ordinal]) != mark:
+    if leader.ordinal not in kept or not is_needed:
+        return
+    present = kept[leader.ordinal].metadata.annotations
+    desired = {LED: str(leader.member.timeline) if leader.member is not None else "", POSTPONED: "true" * postponed}
+    if changes := {key: value or None for key, value in desired.items() if present.get(key, "") != value}:
         yield PatchObject(
             reason=f"{leader.name} was the leader when the cluster was deleted, and the volumes stay",
             kind="PersistentVolumeClaim",
             namespace=observed.key.namespace,
             name=f"pgdata-{leader.name}",
-            patch={"metadata": {"annotations": {LED: mark}}},
+            patch={"metadata": {"annotations": changes}},
             what="mark as the newest data",
         )
 
