@@ -8,10 +8,13 @@ from typing import Any
 import pytest
 
 from pgherd.facts.config_and_storage import ConfigMap
+from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, PodStatus, Running, Terminated
+from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, PodSpec, PodStatus, Running, Terminated
+from pgherd.facts.shared_objects import Node, NodeSpec, Taint
+from pgherd.facts.view import Condition
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
 
 RUNS = ContainerState(running=Running())
@@ -29,7 +32,7 @@ def record(part: str, **annotations: str) -> ConfigMap:
 
 
 def steps(
-    *pods: Pod, renewed: str = BEFORE, standbys: str = "acid-a-1", fast: bool = False, **dynamic: Any
+    *pods: Pod, renewed: str = BEFORE, standbys: str = "acid-a-1", fast: bool = False, taint: str = "", **dynamic: Any
 ) -> list[str]:
     records = [
         record("leader", leader="acid-a-0", renewTime=renewed),
@@ -41,7 +44,8 @@ def steps(
         "ConfigMap": {each.metadata.name: each for each in records},
     }
     observed = Observed(Key("default", "acid-a"), None, None, children)
-    planned = list(plan_dead_leader(observed, fast=fast))
+    node = Node(metadata=Metadata(name="first"), spec=NodeSpec(taints=(Taint(key=taint),)))
+    planned = list(plan_dead_leader(observed, shut_down([node]), fast=fast))
     assert all(step.resource_version == "7" for step in planned)
     return [step.describe() for step in planned]
 
@@ -72,3 +76,18 @@ def test_certain_deaths() -> None:
 )
 def test_uncertain_deaths(pods: tuple[Pod, ...], more: dict[str, Any]) -> None:
     assert steps(*pods, **more) == []
+
+
+def test_a_node_that_is_reported_as_shut_down() -> None:
+    def on_it(ready: str, deleted: str | None = None) -> Pod:
+        status = PodStatus(phase="Running", conditions=(Condition(type="Ready", status=ready),))
+        metadata = Metadata(name="acid-a-0", deletion_timestamp=deleted)
+        return Pod(metadata=metadata, spec=PodSpec(node_name="first"), status=status)
+
+    off = "node.kubernetes.io/out-of-service"
+    assert steps(on_it("False"), STANDBY, taint=off) == FREED
+    assert steps(on_it("True", deleted=BEFORE), STANDBY, taint=off) == FREED
+    assert steps(on_it("False"), STANDBY, taint="node.cloudprovider.kubernetes.io/shutdown") == FREED
+    assert steps(on_it("True"), STANDBY, taint=off) == [], "the pod still runs"
+    assert steps(on_it("False"), STANDBY, taint="node.kubernetes.io/unreachable") == []
+    assert steps(on_it("False"), STANDBY, taint=off, standbys="") == [], "rows could be lost"

@@ -13,6 +13,7 @@ from typing import Any
 from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.caches import Caches
@@ -31,9 +32,10 @@ async def free_lock(
     key = resource.key
     children = {kind.kind: {view.metadata.name: view for view in caches.children(kind, key)} for kind in kinds}
     observed = Observed(key, resource, None, children)
-    if not any(plan_dead_leader(observed, fast=True)):
+    nodes = shut_down(caches.nodes())
+    if not any(plan_dead_leader(observed, nodes, fast=True)):
         return
     manifest = read_manifest(resource)
     fast = isinstance(manifest, Postgresql) and bool(manifest.spec.fast_failover)
-    section = Section("dead leader", tuple(plan_dead_leader(observed, fast=fast)))
+    section = Section("dead leader", tuple(plan_dead_leader(observed, nodes, fast=fast)))
     await act(Plan(key, (section,)), clients, Target(), partial(announce, observed))

@@ -1,4 +1,4 @@
-"""Nodes that are draining or lost.
+"""Nodes that are draining, lost or shut down.
 
 Drains, node pool upgrades and autoscalers all start by cordoning a node. As in the Zalando operator (spec lifecycle
 8.5), a cordoned node counts as draining unless it has all labels of `node_readiness_label` or the label `master=true`.
@@ -14,6 +14,8 @@ from collections.abc import Iterable, Mapping
 from pgherd.facts.shared_objects import Node
 
 CONTROL_PLANE_LABEL = ("master", "true")
+SHUT_DOWN = ("node.kubernetes.io/out-of-service", "node.cloudprovider.kubernetes.io/shutdown")
+"""Taints by which an administrator or the cloud provider confirms that a node's machine is off."""
 
 
 def draining(nodes: Iterable[Node], readiness: Mapping[str, str]) -> Mapping[str, str]:
@@ -24,6 +26,11 @@ def draining(nodes: Iterable[Node], readiness: Mapping[str, str]) -> Mapping[str
 def lost(nodes: Iterable[Node]) -> Mapping[str, str]:
     """Map each unreachable node to a description of its state."""
     return {node.metadata.name: text for node in nodes if (text := _silence(node))}
+
+
+def shut_down(nodes: Iterable[Node]) -> frozenset[str]:
+    """Return the nodes whose machines are reported to be off."""
+    return frozenset(node.metadata.name for node in nodes if any(taint.key in SHUT_DOWN for taint in node.spec.taints))
 
 
 def _silence(node: Node) -> str:

@@ -41,10 +41,17 @@ class Lease(View, frozen=True, kw_only=True):
     spec: LeaseSpec = LeaseSpec()
 
 
+class Taint(Part, frozen=True, kw_only=True):
+    """Only its key matters."""
+
+    key: str = ""
+
+
 class NodeSpec(Part, frozen=True, kw_only=True):
     """``unschedulable`` is set by a cordon."""
 
     unschedulable: bool = False
+    taints: tuple[Taint, ...] = ()
 
 
 class NodeStatus(Part, frozen=True, kw_only=True):

@@ -5,7 +5,8 @@ can: the kubelet reports a container as terminated once its last process has exi
 
 Invariant: the lock is released only if its holder is certainly dead. Its node has reported the container as terminated,
 and the lock was not renewed after that. Both times come from that node's clock. The patch is conditional on the lock's
-resource version. A deleted pod or an unreachable node is no proof.
+resource version. A deleted pod or an unreachable node is no proof, but a node that is tainted as shut down
+is.
 
 By default this requires synchronous replication, where only a standby with every commit can be promoted. With
 asynchronous replication the restarted container may have rows that the replicas lack, so the lock is left to expire
@@ -15,7 +16,7 @@ unless the manifest sets ``fastFailover``.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from datetime import datetime, timedelta
 
 from pgherd.facts.observed import Observed
@@ -28,19 +29,22 @@ SECOND = timedelta(seconds=1)
 """Resolution of Kubernetes timestamps. No member can restart and take the lock within it."""
 
 
-def plan_dead_leader(observed: Observed, *, fast: bool) -> Iterator[PatchObject]:
-    """Yield at most one step, using only pods and Patroni's objects. ``fast`` accepts the loss of rows."""
+def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast: bool) -> Iterator[PatchObject]:
+    """Yield at most one step, using only pods and Patroni's objects.
+
+    ``shut_down`` names the nodes that are known to be off. ``fast`` accepts the loss of rows.
+    """
     name = observed.key.name
     for kind, lock_name in (("ConfigMap", f"{name}-leader"), ("Endpoints", name)):
         lock = observed.child(kind, lock_name)
         holder = lock.metadata.annotations.get("leader") if lock is not None else None
-        if lock is None or not holder or not _is_dead(observed, holder, lock):
+        if lock is None or not holder or not (proof := _proof_of_death(observed, holder, lock, shut_down)):
             continue
         if not _may_move(observed, holder, kind, fast=fast):
             continue
         freed: dict[str, object] = {"metadata": {"annotations": {"leader": None}}}
         yield PatchObject(
-            reason=f"all processes of {holder} have exited, so failover need not wait for its lock to expire",
+            reason=f"{proof}, so failover need not wait for its lock to expire",
             kind=kind,
             namespace=observed.key.namespace,
             name=lock_name,
@@ -50,10 +54,15 @@ def plan_dead_leader(observed: Observed, *, fast: bool) -> Iterator[PatchObject]
         )
 
 
-def _is_dead(observed: Observed, holder: str, lock: View) -> bool:
+def _proof_of_death(observed: Observed, holder: str, lock: View, shut_down: Container[str]) -> str:
+    """Return why the holder is certainly dead; empty if it may be alive."""
     pod = next((pod for pod in observed.pods if pod.metadata.name == holder), None)
+    # A pod that is still ready and not evicted contradicts the taint, which may be left from an earlier outage.
+    if pod is not None and pod.spec.node_name in shut_down and (pod.metadata.deleting or not pod.ready):
+        return f"node {pod.spec.node_name} of {holder} is shut down"
     ended, renewed = _end(pod), _time(lock.metadata.annotations.get("renewTime"))
-    return ended is not None and renewed is not None and renewed < ended + SECOND
+    is_dead = ended is not None and renewed is not None and renewed < ended + SECOND
+    return f"all processes of {holder} have exited" if is_dead else ""
 
 
 def _end(pod: Pod | None) -> datetime | None:
