@@ -12,6 +12,7 @@ from desired.contexts import manifest
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
+from pgherd_instance.patroni.short_lock import with_short_lock
 
 
 def remarks(**spec: Any) -> dict[str, str]:
@@ -66,6 +67,8 @@ def test_the_limits_are_those_of_patroni() -> None:
         {"ttl": 24},
         {"ttl": 21},
         {"ttl": 10},
+        {"ttl": 3},
+        {"ttl": 19, "retry_timeout": 4},
         {"ttl": 60, "loop_wait": 20, "retry_timeout": 20},
         {"loop_wait": 11},
         {"retry_timeout": 40},
@@ -78,7 +81,7 @@ def test_each_timeout_that_patroni_shortens_is_reported(settings: dict[str, int]
     given = {key: value for key, value in settings.items() if value}
     before = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10} | given
     after = dict(before)
-    Config._validate_and_adjust_timeouts(Config.__new__(Config), after)  # type: ignore[no-untyped-call]
+    with_short_lock(Config._validate_and_adjust_timeouts, Config.__new__(Config), after)
     result = findings(Document(manifest(patroni=settings), {}))
     found = " ".join(map(str, result.remarks))
     assert bool(found) == (after != before), found

@@ -1,12 +1,13 @@
 """Runs schedules of faults until it is interrupted, and adds their results to docs/develop/soak.md.
 
 Several of these programs may run at once: each takes the next seed from the page. ``python tests/faults/soak.py
-SEED...`` repeats these seeds and leaves the page unchanged. After a failure, the logs, objects and volumes are kept in
-``build/soak/SEED``.
+[--ttl SECONDS] SEED...`` repeats these seeds and leaves the page unchanged. After a failure, the logs, objects and
+volumes are kept in ``build/soak/SEED``.
 """
 
 from __future__ import annotations
 
+import argparse
 import contextlib
 import fcntl
 import re
@@ -18,6 +19,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
+from clusters import QUICK
 from faults.schedule import MODES, schedule
 from faults.trial import Result, carry_out
 from platforms import platform
@@ -76,24 +78,28 @@ def keep(home: Path, seed: int) -> None:
     subprocess.run(["cp", "-a", home, KEPT / str(seed)], capture_output=True, check=False)
 
 
-def seeds() -> Iterator[tuple[int, bool]]:
+def seeds(chosen: list[int]) -> Iterator[tuple[int, bool]]:
     """Yield each seed, and True if its result belongs on the page."""
-    if chosen := sys.argv[1:]:
-        yield from ((int(seed), False) for seed in chosen)
+    if chosen:
+        yield from ((seed, False) for seed in chosen)
         return
     while True:
         yield take_seed(), True
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--ttl", type=int, default=QUICK["ttl"])
+    parser.add_argument("seeds", type=int, nargs="*")
+    options = parser.parse_args()
     with platform({"kubernetes": {"enable_finalizers": True}}, limited=True) as machine:
         machine.operator.start()
-        for seed, counts in seeds():
+        for seed, counts in seeds(options.seeds):
             planned = schedule(seed)
             print(planned, flush=True)  # noqa: T201
             result = Result(planned)
             try:
-                result = carry_out(machine, planned)  # type: ignore[arg-type]
+                result = carry_out(machine, planned, options.ttl)  # type: ignore[arg-type]
             except AssertionError:
                 result.broken.append(traceback.format_exc(limit=-2))
             if result.complaints():

@@ -6,7 +6,7 @@ import contextlib
 import time
 from dataclasses import dataclass, field
 
-from clusters import Cluster
+from clusters import QUICK, Cluster
 from faults.injection import Injection
 from faults.schedule import MODES, OUTAGE, PRIMARY, Fault, Schedule
 from faults.workloads import Append, Bank, Register, Workload
@@ -36,10 +36,10 @@ class Result:
         return [*lost, *self.broken]
 
 
-def carry_out(machine: LocalkubePlatform, schedule: Schedule) -> Result:
+def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["ttl"]) -> Result:
     """Create a cluster, run the schedule, and delete the cluster. A failed recovery is part of the result."""
     result = Result(schedule)
-    patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe}
+    patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
     cluster = Cluster(machine.api, f"acid-{schedule.seed}").create(
         numberOfInstances=MEMBERS,
         volume={"size": "500Mi"},

@@ -3,14 +3,17 @@
 * ``access``: changes from outside the pod need a password.
 * ``archive``: standbys keep WAL until it is archived, and members publish their archive status.
 * ``bootstrap``: a bootstrap survives a failure of the pod or the API server.
+* ``dead_server``: a synchronous standby takes over at once if PostgreSQL dies or hangs.
 * ``defaults``: default parameters of this image.
 * ``failed_start``: members report why PostgreSQL does not start.
 * ``full_volume``: the database is read-only while its volume is nearly full.
+* ``handover``: a stopping primary releases the leader lock without fixed pauses.
 * ``keepalive``: the supervisor is Patroni's watchdog.
 * ``leader_key``: a stopping primary keeps the leader key unless a replica has all commits.
 * ``missed_settings``: settings that change during startup are applied afterwards.
 * ``reinitialize``: a member that cannot follow the leader (``divergence``, ``missing_wal``) is reinitialized.
 * ``replayed_settings``: a replica starts with the limits that old WAL requires.
+* ``short_lock``: the ``ttl`` may be as short as ten seconds.
 * ``slowness``: members publish their current incident.
 * ``startup_time``: Patroni and PostgreSQL start faster.
 * ``termination``: SIGTERM cannot cause a deadlock.

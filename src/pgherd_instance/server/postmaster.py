@@ -70,16 +70,16 @@ def children(parent: int) -> list[int]:
 
 
 def _has_ended(pid: int, data: Path, deadline: float) -> bool:
-    while find(data) == pid and _alive(pid):
+    while find(data) == pid and state(pid) not in ("", "Z"):
         if time.monotonic() > deadline:
             return False
         time.sleep(0.02)
     return True
 
 
-def _alive(pid: int) -> bool:
-    """Return True if the process exists and is not a zombie."""
+def state(pid: int) -> str:
+    """Return the letter of proc_pid_stat(5), such as ``T`` for stopped or ``Z`` for a zombie; empty if it is gone."""
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except OSError:
-        return False
+        return ""

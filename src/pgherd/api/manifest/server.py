@@ -62,7 +62,7 @@ class Patroni(ApiModel):
     """Number of synchronous replicas, with synchronous_mode."""
     ttl: Int32 | None = None
     """Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
-    absent.
+    absent. The minimum is 10 with pgherd's image and 20 with others.
     """
 
 

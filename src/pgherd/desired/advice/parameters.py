@@ -52,6 +52,8 @@ LEAST: Mapping[str, tuple[int, str]] = {
 """Name → the smallest value that Patroni accepts, and what it takes instead of a smaller one."""
 FAILSAFE_SINCE = 3
 LEAST_TTL, LEAST_LOOP_WAIT, LEAST_RETRY_TIMEOUT = 20, 1, 3
+SHORT_TTL = 10
+"""Least ``ttl`` of pgherd's image (:mod:`pgherd_instance.patroni.short_lock`)."""
 _SLOT = re.compile(r"[a-z0-9_]{1,63}")
 
 
@@ -114,6 +116,15 @@ def _timing(section: Patroni) -> Iterator[Notice]:
     written = {key: getattr(section, key) for key in ("ttl", "loop_wait", "retry_timeout")}
     least = {"ttl": LEAST_TTL, "loop_wait": LEAST_LOOP_WAIT, "retry_timeout": LEAST_RETRY_TIMEOUT}
     values: dict[str, int] = {key: value or IMAGE_SETTINGS[key] for key, value in written.items()}
+    if values["ttl"] < LEAST_TTL:
+        ttl = max(values["ttl"], SHORT_TTL)
+        retry_timeout = max(LEAST_RETRY_TIMEOUT, min(values["retry_timeout"], (ttl - 4) // 2))
+        problem = (
+            f"is short: pgherd's image uses ttl {ttl}, loop_wait {LEAST_LOOP_WAIT} and retry_timeout {retry_timeout}, "
+            f"and other images raise it to {LEAST_TTL}"
+        )
+        yield Notice("PatroniSetting", Fault("spec.patroni.ttl", problem, "", str(values["ttl"])))
+        return
     for key, value in values.items():
         if value < least[key]:
             problem = f"is raised to {least[key]}, the minimum that Patroni accepts"

@@ -1,0 +1,61 @@
+"""PostgreSQL dies or hangs while its pod keeps running: a synchronous standby takes over, and no other replica does."""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import pytest
+
+from instance.pods import Pod, Pods, wait
+from instance.test_pods import two_members
+from pgherd_instance.server.postmaster import children
+from system_processes import command_lines, signal_all
+
+pytestmark = pytest.mark.cluster
+
+
+def postmaster(pod: Pod) -> int:
+    """Return its PID on this machine, which differs from that in ``postmaster.pid`` if the pod has a PID namespace."""
+    lines = command_lines(pod.processes())
+    (pid,) = (pid for pid, line in lines.items() if "bin/postgres -D " in line and children(pid))
+    return pid
+
+
+def synchronous(pods: Pods, scope: str) -> tuple[Pod, Pod]:
+    """The lock outlasts the test, so that it can move only if its holder releases it."""
+    primary, replica = two_members(pods, scope, 18, KUBERNETES_USE_CONFIGMAPS="true")
+    primary.configure({"synchronous_mode": True, "ttl": 1000})
+    wait("the replica is synchronous", lambda: replica.patroni().get("sync_standby"), primary, replica)
+    # Two loops, so that the primary has read its own change and has checked its server since.
+    loops = primary.log().count("the leader with the lock")
+    wait("two more loops", lambda: primary.log().count("the leader with the lock") >= loops + 2, primary)
+    primary.sql("CREATE TABLE written ()")
+    return primary, replica
+
+
+def test_a_dead_server_is_replaced_by_the_synchronous_standby(pods: Pods) -> None:
+    primary, replica = synchronous(pods, "dead")
+    os.kill(postmaster(primary), signal.SIGKILL)
+    wait("the replica takes over", replica.is_primary, primary, replica)
+    assert replica.sql("SELECT to_regclass('written')") == "written"
+
+
+@pytest.mark.long
+def test_a_stopped_server_is_replaced_and_rejoins(pods: Pods) -> None:
+    primary, replica = synchronous(pods, "hung")
+    pid = postmaster(primary)
+    signal_all([pid, *children(pid)], signal.SIGSTOP)
+    wait("the replica takes over", replica.is_primary, primary, replica)
+    assert replica.sql("SELECT to_regclass('written')") == "written"
+    assert "its postmaster is stopped" in primary.log()
+    wait("the previous primary follows", primary.is_streaming, primary, replica)
+
+
+@pytest.mark.long
+def test_without_a_synchronous_standby_a_dead_server_is_restarted(pods: Pods) -> None:
+    primary, replica = two_members(pods, "alone", 18, KUBERNETES_USE_CONFIGMAPS="true")
+    pid = postmaster(primary)
+    os.kill(pid, signal.SIGKILL)
+    wait("it is restarted", lambda: "starting primary after failure" in primary.log() and primary.is_primary(), primary)
+    assert not replica.is_primary()
