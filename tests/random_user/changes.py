@@ -119,6 +119,21 @@ def failover(team: Team) -> None:
         ledger.replace(during, during, ledger.expected(), team.rows())
 
 
+@operation(running, lambda team: team.members == 3 and team.spec["patroni"].get("synchronous_mode") is True)
+def manual_failover(team: Team) -> None:
+    """Kill the primary and its synchronous standby, and promote the last member, which may lack the last commits."""
+    cluster, ledger = team.cluster, team.application.ledger
+    roles = {member["role"]: member["name"] for member in cluster.patroni(cluster.primary())["members"]}
+    with team.machine.staying_dead(roles["leader"]), team.machine.staying_dead(roles["sync_standby"]):
+        begin = time.time()
+        _kill(team, roles["sync_standby"], roles["leader"])
+        eventually(lambda: "pgherd failover" in cluster.condition("Ready")["message"], "the status names the fix")
+        team.pgherd("failover", team.name, "--to", roles["replica"], "--yes")
+        team.application.wait_for_write()
+    during = ledger.snapshot(begin - 1, time.time())
+    ledger.replace(during, during, ledger.expected(), team.rows())
+
+
 @operation(replicated, weight=0.5)
 def kill_replica(team: Team) -> None:
     _kill_and_wait(team, team.cluster.replicas()[0])
