@@ -60,8 +60,31 @@ def test_poolers_accept_all_roles(shared: Platform, new_cluster: Callable[[], Cl
     eventually(lambda: cluster.ask("SELECT count(*) FROM pg_database WHERE datname = 'later'") == 1, "it is made")
     eventually(lambda: cluster.ask(EXISTS, database="later"), "the function is in later")
 
+    pool_sizes_change_in_running_pods(cluster)
+
     # Clients of the primary's pooler wait between two transactions while another member takes over.
     no_client_notices_a_switchover(cluster)
+
+
+def pool_sizes_change_in_running_pods(cluster: Cluster) -> None:
+    def pods() -> dict[str, Any]:
+        return {name: pod for name, pod in cluster.children("pods").items() if "pooler" in name}
+
+    def reported(variable: str) -> list[str]:
+        answers = (
+            cluster.api.pool.request("GET", f"http://{pod['status'].get('podIP')}:8008/settings").json()
+            for _, pod in sorted(pods().items(), key=lambda item: "-pooler-repl-" in item[0])
+        )
+        return [answer[f"CONNECTION_POOLER_{variable}"] for answer in answers]
+
+    eventually(lambda: reported("WRITABLE") == ["true", "true", "", ""], "only the primary's pooler needs writes")
+    before = pods().keys()
+    with login(cluster, "-pooler") as session:
+        cluster.change(connectionPooler={"maxDBConnections": 24})
+        eventually(lambda: reported("MAX_DB_CONN") == ["12"] * 4, "all pods have the new size")
+        cluster.wait_settled()
+        assert session.execute("SELECT 1").fetchone() == (1,)
+    assert pods().keys() == before
 
 
 def no_client_notices_a_switchover(cluster: Cluster) -> None:

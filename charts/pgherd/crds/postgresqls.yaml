@@ -240,7 +240,8 @@ spec:
                   maxDBConnections:
                     type: integer
                     format: int32
-                    description: Total connections to the database, divided by the number of pods (integer division).
+                    description: Total connections to the database, divided by the number of pods (integer division). pgherd's
+                      pooler image applies a new value without new pods.
                   mode:
                     type: string
                     enum:
@@ -1772,7 +1773,7 @@ spec:
                     type: integer
                     format: int32
                     description: Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts
-                      as absent.
+                      as absent. The minimum is 10 with pgherd's image and 20 with others.
                 description: Patroni settings; snake_case because they map one to one to Patroni.
               podAnnotations:
                 type: object

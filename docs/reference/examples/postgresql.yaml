@@ -95,7 +95,8 @@ spec:
   connectionPooler:
     # Pooler image.
     dockerImage: "example"
-    # Total connections to the database, divided by the number of pods (integer division).
+    # Total connections to the database, divided by the number of pods (integer division). pgherd's
+    # pooler image applies a new value without new pods.
     maxDBConnections: 1
     # Pool mode.
     mode: "transaction"
@@ -251,7 +252,7 @@ spec:
     # Number of synchronous replicas, with synchronous_mode.
     synchronous_node_count: 1
     # Lifetime of the leader lock in seconds, at least `loop_wait` + 2 * `retry_timeout`. 0 counts as
-    # absent.
+    # absent. The minimum is 10 with pgherd's image and 20 with others.
     ttl: 1
   # Annotations of database, pooler and backup pods; override `custom_pod_annotations` per key.
   podAnnotations: {"example": "example"}

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 import aiohttp
 
 from pgherd.facts.key import Key
+from pgherd.facts.poolers import Gate
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
 from pgherd.postgres.connection import Address
@@ -27,13 +28,10 @@ class Clients:
 
 @dataclass(frozen=True)
 class PoolerPods:
-    """The addresses of the primary's PgBouncer, and the password of the poolers' role.
-
-    ``gates`` are pairs of address and port (:mod:`pgherd_pooler.gate`).
-    """
+    """The gates of the primary's pooler, and the password of the poolers' role."""
 
     cluster: Key
-    gates: tuple[tuple[str, int], ...]
+    gates: tuple[Gate, ...]
     password: Secret = field(repr=False)
 
 

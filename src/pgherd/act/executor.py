@@ -18,6 +18,7 @@ from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
+from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
@@ -105,7 +106,7 @@ async def _run_section(
             if not section.independent:
                 break
         else:
-            done.append(step)
+            done += [] if step.is_routine else [step]
     return done, failures
 
 
@@ -135,6 +136,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await objects.patch_object(clients.kube, step)
         case AdjustVolume():
             await volumes.adjust(clients.kube, step, Ebs(step.region))
+        case ConfigurePooler():
+            await poolers.configure(clients.http, target.poolers, step)
         case SetSuperuserPassword():
             await superuser.set_password(clients.kube, step)
         case PatchDynamicConfiguration():

@@ -22,7 +22,7 @@ from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.pods import Pod
-from pgherd.facts.poolers import GATE, GATE_BESIDE_PATRONI, LABEL, SIDECAR, RunningPooler, running_poolers
+from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.teams import Teams
@@ -53,6 +53,7 @@ class Observed:
     ``staying``: true if some node is reachable and not draining.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     role of the cluster changes.
+    ``gates``: the pooler gates that have reported their settings.
     ``refused_parameters``: manifest parameter → why the server would not start with it.
     ``learned``: ownership returned by this process's applies, where the server's field sets are not the published
     ones; without it such an object would be applied in every pass, without end.
@@ -77,6 +78,7 @@ class Observed:
     source: SourceServer | Unknown = NOT_ASKED
     unread: Mapping[str, str] = field(default_factory=dict)
     refused_parameters: Mapping[str, str] = field(default_factory=dict)
+    gates: tuple[Gate, ...] = ()
 
     def child(self, kind: str, name: str, namespace: str = "") -> View | None:
         """The child of that kind and name; ``namespace`` empty is that of the cluster."""
@@ -162,20 +164,11 @@ class Observed:
             (pod for pod in pods if isinstance(pod, Pod)),
         )
 
-    def pooler_gates(self, pooler: str) -> tuple[tuple[str, int], ...]:
-        """Address and port wherever PgBouncer of the primary's pooler runs, in pods of its own or as a sidecar."""
-        pods = [pod for pod in self.children.get("Pod", {}).values() if isinstance(pod, Pod)]
-        own = [(pod, GATE) for pod in pods if pod.metadata.labels.get(LABEL) == pooler]
-        beside = [
-            (pod, GATE_BESIDE_PATRONI)
-            for pod in self.pods
-            if any(container.name == SIDECAR for container in pod.spec.containers)
-        ]
-        return tuple(
-            (pod.status.pod_ip, port)
-            for pod, port in (*own, *beside)
-            if pod.status.pod_ip and not pod.metadata.deleting
-        )
+    @property
+    def pooler_gates(self) -> Iterator[Gate]:
+        """The gate of each PgBouncer, which may not exist in its image."""
+        pods = (pod for pod in self.children.get("Pod", {}).values() if isinstance(pod, Pod))
+        return gates_of(self.key.name, (*self.pods, *(pod for pod in pods if LABEL in pod.metadata.labels)))
 
     @property
     def secrets(self) -> Mapping[str, SecretObject]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 
 from pgherd.facts.pods import Pod, troubles
 from pgherd.facts.workloads import Deployment
@@ -15,7 +15,10 @@ SIDECAR = "connection-pooler"
 """Name of the container with PgBouncer, in a pod of its own and as a sidecar."""
 
 GATE, GATE_BESIDE_PATRONI = 8008, 8009
-"""Ports of the gate that pauses the primary's pooler, in a pooler pod and in a database pod."""
+"""Ports of the gate of PgBouncer: in a pooler pod, and for the primary's pooler in a database pod."""
+
+_SIDECARS = {SIDECAR: ("-pooler", GATE_BESIDE_PATRONI), f"{SIDECAR}-repl": ("-pooler-repl", GATE_BESIDE_PATRONI + 1)}
+"""Container → end of the pooler's name, and port of its gate."""
 
 _ARRIVED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")
 """Reasons of a Deployment's condition ``Progressing`` that end a rollout."""
@@ -38,6 +41,48 @@ class RunningPooler:
             return ""
         reason = f" ({self.trouble})" if self.trouble else ""
         return f"connection pooler {self.name}: {self.ready} of {self.desired} pods are ready{reason}"
+
+
+@dataclass(frozen=True)
+class Gate:
+    """The HTTP endpoint of one PgBouncer container (:mod:`pgherd_pooler.gate`), which other images lack.
+
+    ``settings`` are the variables that it can change, if it was asked for them.
+    """
+
+    pooler: str
+    pod: str
+    address: str
+    port: int
+    ready: bool = True
+    terminating: bool = False
+    settings: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def url(self) -> str:
+        return f"http://[{self.address}]:{self.port}" if ":" in self.address else f"http://{self.address}:{self.port}"
+
+    @property
+    def is_sidecar(self) -> bool:
+        return self.port != GATE
+
+
+def gates_of(cluster: str, pods: Iterable[Pod]) -> Iterator[Gate]:
+    """Yield a gate for each PgBouncer container in the cluster's pods that has an address."""
+    for pod in pods:
+        pooler = pod.metadata.labels.get(LABEL)
+        for container in pod.spec.containers if pod.status.pod_ip else ():
+            if container.name in _SIDECARS:
+                suffix, port = _SIDECARS[container.name]
+                status = pod.container(container.name)
+                yield Gate(
+                    pooler=pooler or f"{cluster}{suffix}",
+                    pod=pod.metadata.name,
+                    address=pod.status.pod_ip,
+                    port=GATE if pooler else port,
+                    ready=status is not None and status.ready,
+                    terminating=pod.metadata.deleting,
+                )
 
 
 def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> tuple[RunningPooler, ...]:

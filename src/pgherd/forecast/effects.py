@@ -21,6 +21,7 @@ from pgherd.forecast import databases
 from pgherd.forecast.members import lead, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created
 from pgherd.forecast.world import World
+from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
@@ -116,6 +117,8 @@ def take_effect(world: World, step: Step) -> None:
             lead(world, step.candidate)
         case Failover():
             lead(world, step.member)
+        case ConfigurePooler():
+            _configure_pooler(world, step)
         case RequestBackup():
             _back_up(world)
         case ReadUpgrade() | ReloadMember() | SetSuperuserPassword() | Wait():
@@ -140,6 +143,12 @@ def _adjust_volume(world: World, step: AdjustVolume) -> None:
     spec = {"resources": {"requests": {"storage": claim.spec.storage}}}
     kind = "PersistentVolumeClaim"
     world.put(kind, by_others(kind, step.claim, step.namespace, annotations, spec=spec))
+
+
+def _configure_pooler(world: World, step: ConfigurePooler) -> None:
+    changed = replace(step.gate, settings={**step.gate.settings, **step.settings})
+    gates = tuple(changed if gate == step.gate else gate for gate in world.observed.gates)
+    world.observed = replace(world.observed, gates=gates)
 
 
 def _back_up(world: World) -> None:

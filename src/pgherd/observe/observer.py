@@ -39,6 +39,7 @@ from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
+from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from pgherd.observe.source import source_cluster
 from pgherd.observe.surroundings import Surroundings
@@ -92,8 +93,10 @@ class Observer:
         )
         role_label = config.kubernetes.pod_role_label
         pods: list[Pod] = list(observed.pods)
-        patroni, statuses = await asyncio.gather(
-            ask_members(self.http, pods, role_label, key.name), member_statuses(self.http, pods)
+        patroni, statuses, gates = await asyncio.gather(
+            ask_members(self.http, pods, role_label, key.name),
+            member_statuses(self.http, pods),
+            answering_gates(self.http, observed.pooler_gates),
         )
         account = config.kubernetes.pod_service_account_name
         source = SourceCluster()
@@ -109,6 +112,7 @@ class Observer:
         return replace(
             observed,
             patroni=patroni,
+            gates=gates,
             source_cluster=source,
             instances=found,
             surroundings={

@@ -62,8 +62,8 @@ class Plan:
 
     @property
     def steps(self) -> Iterator[Step]:
-        """Every step, first to last."""
-        return (step for section in self.sections for step in section.steps)
+        """Every step except routine ones, first to last."""
+        return (step for section in self.sections for step in section.steps if not step.is_routine)
 
     @property
     def effects(self) -> tuple[Step, ...]:

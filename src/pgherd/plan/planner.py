@@ -23,6 +23,7 @@ from pgherd.plan.children.event_streams import plan_event_streams
 from pgherd.plan.children.network_policy import plan_network_policy
 from pgherd.plan.children.obsolete import plan_obsolete
 from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
+from pgherd.plan.children.pooler_settings import plan_pooler_settings
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
 from pgherd.plan.children.service_account import plan_service_account
@@ -151,6 +152,7 @@ CONCERNS = (
     # - pooler secret: the user list would hold a password that no Secret has.
     # Clients of the database are created after it and removed before it.
     Concern("poolers", plan_poolers, needs=(discovery, account, pooler_secret)),
+    Concern("pooler settings", plan_pooler_settings, independent=True),
     # A job without its account or the superuser's Secret cannot start, which would show only at its scheduled time.
     Concern("logical backup", plan_logical_backup, needs=(account, pod_secrets)),
     Concern("backup proof", plan_backup_proof, needs=(account, pod_secrets)),

@@ -58,6 +58,11 @@ class Step:
         return False
 
     @property
+    def is_routine(self) -> bool:
+        """True if the step only completes the start of a pod. Status, history and forecast leave it out."""
+        return False
+
+    @property
     def subject(self) -> str:
         """The object that is acted on, as ``Kind/name``."""
         return ""

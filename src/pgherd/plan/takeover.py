@@ -26,7 +26,7 @@ from pgherd.desired.streams.event_streams import desired_event_streams
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from pgherd.facts.observed import Observed
 from pgherd.plan.apply import is_foreign
-from pgherd.plan.children.pooler_annotations import with_present_annotations
+from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.comparison.zalando_children import child_differences
@@ -79,7 +79,7 @@ def _desired(cluster: Cluster) -> Iterator[Manifest]:
     for role in poolers(ctx) if users_known else ():
         for manifest in desired_pooler(ctx, role):
             is_deployment = manifest["kind"] == "Deployment"
-            yield with_present_annotations(cluster, manifest) if is_deployment else manifest
+            yield with_present_template(cluster, manifest) if is_deployment else manifest
     if ctx.event_streams_installed:
         yield from desired_event_streams(ctx)
 

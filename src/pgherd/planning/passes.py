@@ -118,11 +118,12 @@ class PlannedPass:
 
     @property
     def _poolers(self) -> PoolerPods | None:
-        """The pooler pods that can be paused while the primary changes."""
+        """The poolers' password, and the pods that are paused while the primary changes."""
         if self.context is None or (credential := self.context.credentials.get(pooler_user(self.context))) is None:
             return None
-        gates = self.observed.pooler_gates(pooler_name(self.context, ServiceRole.MASTER))
-        return PoolerPods(self.observed.key, gates, credential.password) if gates else None
+        name = pooler_name(self.context, ServiceRole.MASTER)
+        gates = tuple(gate for gate in self.observed.pooler_gates if gate.pooler == name)
+        return PoolerPods(self.observed.key, gates, credential.password)
 
     def account(self, failures: Sequence[str]) -> StatusFacts:
         """Collect the facts from which the status is derived."""

@@ -28,6 +28,10 @@ from pgherd.facts.secret import Secret
 
 MIN_READY_SECONDS = 10
 """Time in which clients of a replaced pod connect to the others, before the next pod is replaced."""
+MANY = 4
+"""From this number of pods, Kubernetes' default of 25% replaces several at once."""
+ONE_AT_A_TIME = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}
+"""Without a surge, because anti-affinity may leave no node for another pod."""
 
 
 def desired_pooler(ctx: Context, role: ServiceRole) -> tuple[Manifest, ...]:
@@ -101,6 +105,7 @@ def desired_pooler_deployment(ctx: Context, role: ServiceRole) -> Manifest:
         "spec": {
             "replicas": 0 if ctx.postgresql.spec.hibernated else pooler_instances(ctx),
             "minReadySeconds": MIN_READY_SECONDS,
+            **({"strategy": ONE_AT_A_TIME} if pooler_instances(ctx) >= MANY else {}),
             "selector": {"matchLabels": pooler_selector(ctx, role)},
             "template": {"metadata": present(template_metadata), "spec": _pod(ctx, role)},
         },

@@ -3,8 +3,7 @@
 When PgBouncer moves into the database pods or back, it stays reachable: the Service switches once all new pods are
 ready, and the old pods are removed after that.
 
-A pooler pod with the rolling update flag is deleted immediately. Its Deployment replaces it, and its clients have to
-reconnect in any case.
+Pooler pods with the rolling update flag are deleted one at a time, and their Deployment replaces them.
 """
 
 from __future__ import annotations
@@ -17,9 +16,11 @@ from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.deployment import desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
+from pgherd.facts.pods import Pod
+from pgherd.facts.poolers import LABEL
 from pgherd.facts.workloads import Deployment
 from pgherd.plan.apply import plan_apply
-from pgherd.plan.children.pooler_annotations import with_present_annotations
+from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods
 from pgherd.plan.plan import Blocked
@@ -44,21 +45,33 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
                 yield Blocked(f"switch Service/{manifest['metadata']['name']} to the new pods", missing)
                 continue
             if manifest["kind"] == "Deployment":
-                manifest = with_present_annotations(cluster, manifest)
+                manifest = with_present_template(cluster, manifest)
             for step in plan_apply(cluster, manifest):
                 yield _with_impact(cluster, step)
-    for pod in cluster.observed.children.get("Pod", {}).values():
-        metadata = pod.metadata
-        flagged = metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true"
-        if flagged and "connection-pooler" in metadata.labels and not metadata.deleting:
-            yield Delete(
-                reason="it carries the rolling update flag",
-                kind="Pod",
-                namespace=metadata.namespace,
-                name=metadata.name,
-                uid=metadata.uid,
-                ends_pooler=True,
-            )
+    yield from _flagged_pods(cluster)
+
+
+def _flagged_pods(cluster: Cluster) -> Iterator[Step]:
+    """Delete one flagged pod of each pooler, after the previous one has drained and its replacement is ready."""
+    pods = [pod for pod in cluster.observed.children.get("Pod", {}).values() if isinstance(pod, Pod)]
+    for pooler in cluster.observed.poolers:
+        own = [pod for pod in pods if pod.metadata.labels.get(LABEL) == pooler.name]
+        flagged = [pod for pod in own if pod.metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true"]
+        if not flagged:
+            continue
+        first = min(flagged, key=lambda pod: (pod.ready, pod.metadata.name))
+        missing = sum(pod.ready for pod in own) < pooler.desired
+        if any(pod.metadata.deleting for pod in own) or (first.ready and missing):
+            yield Wait(reason=f"the pods of {pooler.name} are replaced one at a time", seconds=RECHECK)
+            continue
+        yield Delete(
+            reason="it carries the rolling update flag",
+            kind="Pod",
+            namespace=first.metadata.namespace,
+            name=first.metadata.name,
+            uid=first.metadata.uid,
+            ends_pooler=True,
+        )
 
 
 def _missing_pods(cluster: Cluster, role: ServiceRole) -> str:

@@ -1,0 +1,31 @@
+"""Asks PgBouncer's gates for the settings that can change without a new pod.
+
+Only pgherd's pooler image has a gate. Pods that do not answer are left out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from dataclasses import replace
+
+import aiohttp
+import msgspec
+
+from pgherd.facts.poolers import Gate
+
+TIMEOUT = aiohttp.ClientTimeout(total=2.0, sock_connect=0.5)
+
+
+async def answering_gates(http: aiohttp.ClientSession, gates: Iterable[Gate]) -> tuple[Gate, ...]:
+    """Return the gates that report their settings, with those settings."""
+
+    async def ask(gate: Gate) -> Gate | None:
+        try:
+            async with http.get(f"{gate.url}/settings", timeout=TIMEOUT) as answer:
+                return replace(gate, settings=msgspec.json.decode(await answer.read(), type=dict[str, str]))
+        except (aiohttp.ClientError, TimeoutError, msgspec.DecodeError):
+            return None
+
+    answers = await asyncio.gather(*(ask(gate) for gate in gates if gate.ready))
+    return tuple(gate for gate in answers if gate is not None)

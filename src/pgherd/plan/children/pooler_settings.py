@@ -1,0 +1,149 @@
+"""Settings that pgherd's pooler image changes while it runs.
+
+Invariant: no pooler pod is replaced for a pool size or a user, if its image can reload them. The Deployment's template
+keeps the previous values until something else in it changes, and each pod gets the current ones through its gate. The
+Deployment shows them in an annotation (:data:`RECORD`).
+
+Two more settings are never part of a template, because adding them would replace existing pods: whether clients wait
+for a writable server, and the drain time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd.desired.databases.rotation import ROTATED
+from pgherd.desired.names import ServiceRole, pooler_name
+from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.desired.pods.containers import grace_period
+from pgherd.desired.poolers.deployment import desired_pooler_deployment
+from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
+from pgherd.facts.members import PatroniCluster
+from pgherd.facts.poolers import Gate
+from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import fields
+from pgherd.facts.workloads import Deployment
+from pgherd.plan.children.pooler_annotations import with_present_annotations
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.pooler_pods import changes_template
+from pgherd.plan.steps import Manifest, Step
+
+RECORD = "pgherd.io/reloaded-settings"
+RELOADED = (
+    "CONNECTION_POOLER_DEFAULT_SIZE",
+    "CONNECTION_POOLER_MIN_SIZE",
+    "CONNECTION_POOLER_RESERVE_SIZE",
+    "CONNECTION_POOLER_MAX_CLIENT_CONN",
+    "CONNECTION_POOLER_MAX_DB_CONN",
+    "INFRASTRUCTURE_ROLES",
+)
+"""Variables of the template that a running pod can change."""
+WRITABLE, DRAIN = "CONNECTION_POOLER_WRITABLE", "CONNECTION_POOLER_DRAIN_SECONDS"
+LONGEST_DRAIN = 30
+"""Seconds that a terminating pod waits for its clients. Those that stay longer usually stay for hours."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConfigurePooler(Step):
+    """Change the variables of a running PgBouncer."""
+
+    gate: Gate
+    settings: Mapping[str, str]
+
+    @property
+    def is_routine(self) -> bool:
+        return self.settings.keys().isdisjoint(RELOADED)
+
+    @property
+    def subject(self) -> str:
+        return f"Pod/{self.gate.pod}"
+
+    def describe(self) -> str:
+        return f"reload PgBouncer in {self.subject} ({_listed(self.settings)})"
+
+
+def plan_pooler_settings(cluster: Cluster) -> Iterator[Step]:
+    """Change the settings of the pods that report others."""
+    ctx = cluster.context
+    for role in () if unknown_users(ctx) else poolers(ctx):
+        for gate in _gates(cluster, role):
+            desired = _writable(cluster, role) | ({} if gate.is_sidecar else _of_own_pod(cluster, role, gate))
+            if changes := {name: value for name, value in desired.items() if gate.settings.get(name, value) != value}:
+                yield ConfigurePooler(reason="PgBouncer runs with other settings", gate=gate, settings=changes)
+
+
+def with_present_template(cluster: Cluster, manifest: Manifest) -> Manifest:
+    """Return the Deployment as it is to be written: with no new pod template for what running pods can change."""
+    current = cluster.live(manifest)
+    if isinstance(current, Deployment) and _reloads(cluster, current):
+        kept = with_present_annotations(cluster, _with_present_variables(current, manifest))
+        if not changes_template(current, kept):
+            return kept
+    return with_present_annotations(cluster, manifest)
+
+
+def _reloads(cluster: Cluster, deployment: Deployment) -> bool:
+    """True if the image can reload. The record keeps this answer while no gate is reachable."""
+    answers = any(gate.pooler == deployment.metadata.name and not gate.is_sidecar for gate in cluster.observed.gates)
+    return answers or RECORD in deployment.metadata.annotations
+
+
+def _with_present_variables(current: Deployment, manifest: Manifest) -> Manifest:
+    """Keep the template's variables if they differ only in those that are reloaded."""
+    template = manifest["spec"]["template"]
+    present, desired = _variables(fields(current.spec.template)), _variables(template)
+    others = [[one for one in variables if one["name"] not in RELOADED] for variables in (present, desired)]
+    if present == desired or others[0] != others[1]:
+        return manifest
+    (container,) = template["spec"]["containers"]
+    template = {**template, "spec": {**template["spec"], "containers": [{**container, "env": present}]}}
+    annotations = {**manifest["metadata"].get("annotations", {}), RECORD: _listed(_reloaded(desired))}
+    metadata = {**manifest["metadata"], "annotations": annotations}
+    return {**manifest, "metadata": metadata, "spec": {**manifest["spec"], "template": template}}
+
+
+def _gates(cluster: Cluster, role: ServiceRole) -> Iterator[Gate]:
+    name = pooler_name(cluster.context, role)
+    return (gate for gate in cluster.observed.gates if gate.pooler == name and not gate.terminating)
+
+
+def _writable(cluster: Cluster, role: ServiceRole) -> dict[str, str]:
+    """Clients of replicas and of a standby cluster must not wait for writes. Empty while that is unknown."""
+    if role is ServiceRole.REPLICA:
+        return {}
+    if cluster.postgresql.is_standby:
+        return {WRITABLE: ""}
+    patroni = cluster.observed.patroni
+    if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
+        return {}
+    return {WRITABLE: "" if patroni.dynamic.get(SECTION) else "true"}
+
+
+def _of_own_pod(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, str]:
+    """A sidecar has none of these: it gets its sizes with the database pod, and must not delay that pod's end."""
+    ctx = cluster.context
+    drain = {DRAIN: str(min(LONGEST_DRAIN, grace_period(ctx) // 2))}
+    if runs_beside_postgresql(ctx):
+        return drain
+    template = desired_pooler_deployment(ctx, role)["spec"]["template"]
+    pod = cluster.observed.child("Pod", gate.pod)
+    # A pod with the previous password would refuse the request, and is being replaced.
+    if pod is None or pod.metadata.annotations.get(ROTATED) != template["metadata"].get("annotations", {}).get(ROTATED):
+        return drain
+    return drain | _reloaded(_variables(template))
+
+
+def _variables(template: Mapping[str, Any]) -> list[Manifest]:
+    containers = (template.get("spec") or {}).get("containers") or [{}]
+    return list(containers[0].get("env") or ())
+
+
+def _reloaded(variables: list[Manifest]) -> dict[str, str]:
+    values = {variable["name"]: variable.get("value", "") for variable in variables}
+    return {name: values.get(name, "") for name in RELOADED}
+
+
+def _listed(settings: Mapping[str, str]) -> str:
+    return " ".join(f"{name.removeprefix('CONNECTION_POOLER_').lower()}={value}" for name, value in settings.items())
