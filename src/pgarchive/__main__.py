@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import atexit
+import gc
 import logging
 import os
 import sys
@@ -40,4 +42,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    # PostgreSQL waits for most commands. Collecting garbage during their imports and at the exit would delay it.
+    gc.set_threshold(10_000)
+    atexit.register(gc.freeze)
     sys.exit(main())

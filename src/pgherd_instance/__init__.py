@@ -14,3 +14,5 @@ configuration, and supervises Patroni. The contract is the only link to the oper
 
 ``supervise``, ``token_login``, ``patroni`` and ``pooler`` are started with ``python -m``, so their names must stay.
 """
+
+LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"

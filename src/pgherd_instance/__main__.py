@@ -8,10 +8,9 @@ import os
 import sys
 from collections.abc import Sequence
 
-from pgherd_instance import signals
+from pgherd_instance import LOG_FORMAT, imports, signals
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.main import termination_log
-from pgherd_instance.supervise import LOG_FORMAT
 
 # Imported on demand: the main process needs no database driver, so the pod starts sooner.
 COMMANDS = {
@@ -60,7 +59,9 @@ def main(arguments: Sequence[str]) -> int:
         os.environ.setdefault("PGOPTIONS", SESSION_OPTIONS)
     module, _, function = COMMANDS[name].partition(":")
     try:
-        return int(getattr(importlib.import_module(module), function)(rest))
+        with imports.fast():
+            command = getattr(importlib.import_module(module), function)
+        return int(command(rest))
     except InstanceError as error:
         logging.error("%s", error)
         if name in FATAL_COMMANDS:

@@ -32,7 +32,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from pgherd_instance import signals
+from pgherd_instance import LOG_FORMAT, signals
 from pgherd_instance.main import reexec, termination_log, volume_lock, watchdog
 from pgherd_instance.main.backup_timer import BackupTimer
 from pgherd_instance.main.helpers import Archiver, Sampler, UpgradeHelper
@@ -40,7 +40,6 @@ from pgherd_instance.server import postmaster
 from pgherd_instance.signals import STOP, bound_to_this
 
 logger = logging.getLogger("pgherd_instance.supervise")
-LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
 PR_SET_CHILD_SUBREAPER = 36
 Version = tuple[int, ...]

@@ -265,7 +265,7 @@ def _lag(member: Mapping[str, Any]) -> float:
 
 def cluster_members() -> Sequence[Mapping[str, Any]]:
     """Return the members as this pod's Patroni sees them, or none if it is unreachable."""
-    trusting = ssl.create_default_context()
+    trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trusting))
     try:

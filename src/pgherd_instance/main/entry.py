@@ -11,7 +11,7 @@ from typing import NoReturn
 
 import yaml
 
-from pgherd_instance import supervise
+from pgherd_instance import imports, supervise
 from pgherd_instance.config import encoding, machine
 from pgherd_instance.config.configuration import Configured, configure, membership
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
@@ -41,7 +41,8 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | No
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
     # Imported on demand: it takes half a second.
-    from pgherd_instance.main import cluster_version
+    with imports.fast():
+        from pgherd_instance.main import cluster_version
 
     version = cluster_version.data_version(membership(environment))
     return None if version is None else replace(observed, cluster_version=version)
@@ -91,7 +92,8 @@ def settle(environment: Environment) -> bool:
         return False
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
-    from pgherd_instance.upgrade.switch import settle_data
+    with imports.fast():
+        from pgherd_instance.upgrade.switch import settle_data
 
     settle_data(place, membership(environment), entry if interrupted else None)
     return True

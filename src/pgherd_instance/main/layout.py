@@ -18,7 +18,7 @@ from pathlib import Path
 import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
-from pgherd_instance import bootstrap, token_login
+from pgherd_instance import bootstrap
 from pgherd_instance.config import archive_settings, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
@@ -240,5 +240,8 @@ def _write(file: Path, text: str) -> None:
 
 def write_pam(environment: Environment) -> None:
     """Write the PAM service that ``/etc/pam.d/postgresql`` links to."""
+    # Imported on demand: it loads an HTTP client.
+    from pgherd_instance import token_login
+
     file = environment.paths.run_dir / "pam.d-postgresql"
     file.write_text(token_login.pam_service(environment.pam_oauth2, environment.variables))

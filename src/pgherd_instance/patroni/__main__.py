@@ -9,6 +9,7 @@ import sys
 from importlib import import_module
 
 CHANGES = (
+    "startup_time",
     "access",
     "archive",
     "bootstrap",
@@ -33,14 +34,13 @@ CHANGES = (
 
 def main() -> int:
     """Run Patroni with our patches."""
-    from pgherd_instance.patroni import startup_time
+    from pgherd_instance import imports
 
-    startup_time.install()
+    with imports.fast():
+        from patroni.__main__ import main as patroni
 
-    from patroni.__main__ import main as patroni
-
-    for change in CHANGES:
-        import_module(f"pgherd_instance.patroni.{change}").install()
+        for change in CHANGES:
+            import_module(f"pgherd_instance.patroni.{change}").install()
     return int(patroni() or 0)
 
 

@@ -1,9 +1,6 @@
-"""Saves about a second when Patroni and PostgreSQL start.
+"""Saves about half a second when PostgreSQL starts.
 
-Patroni 4.1 parses its YAML table of PostgreSQL parameters at each import, with the pure Python parser. The C parser
-takes a tenth of the time.
-
-Patroni also starts PostgreSQL through a new interpreter, so that the postmaster is not its child. That interpreter
+Patroni starts PostgreSQL through a new interpreter, so that the postmaster is not its child. That interpreter
 imports all of Patroni for one function, while the database is down. Our replacement is in this module, which imports
 almost nothing.
 """
@@ -24,12 +21,7 @@ OOM_MARGIN = 200
 
 
 def install() -> None:
-    """Patch Patroni. Call this before importing any of its modules."""
-    import yaml
-
-    if yaml.__with_libyaml__:
-        yaml.SafeLoader = yaml.CSafeLoader  # type: ignore[assignment, misc]
-
+    """Patch Patroni."""
     from patroni.postgresql import postmaster
 
     assert callable(postmaster.pg_ctl_start)

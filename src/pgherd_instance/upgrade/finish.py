@@ -21,7 +21,6 @@ from pgherd_instance.server import connection, passwords
 from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.place import Place, remove
-from pgherd_instance.upgrade.store import Store
 
 logger = logging.getLogger(__name__)
 
@@ -68,6 +67,9 @@ def main(_: Sequence[str]) -> int:
 
 def _end(place: Place, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
     """Report completion, and request the full backup with which the new archive begins."""
+    # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
+    from pgherd_instance.upgrade.store import Store
+
     _ask_for_a_backup(place)
     journal.write(place, entry.at(Phase.DONE, message))
     Store(patroni).report(entry.report("done", message))
