@@ -14,8 +14,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+import pytest
+
 from localkube.api import LogOptions, Object, Status
 from localkube.cluster import Cluster
+from localkube.node import processes
 from localkube.node.agent import Agent, NodeSettings
 from localkube.node.images import Images
 from localkube.node.processes import end_pods
@@ -130,3 +133,10 @@ async def local_machine(home: Path | None = None, **settings: Any) -> AsyncItera
             # One of our threads may still be removing a deleted pod, and two removals can collide.
             while place.exists():
                 shutil.rmtree(place, ignore_errors=True)
+
+
+EVERY_WAY = pytest.mark.parametrize("namespaces", [True, False], ids=["pid-namespace", "sub-reaper"])
+
+
+def all_of(machine: LocalMachine, pod: str) -> set[int]:
+    return processes.members(machine.container(pod)["containerID"].removeprefix("localkube://"))

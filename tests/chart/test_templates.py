@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import textwrap
-import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -14,108 +13,18 @@ import yaml
 
 from api.scripts import ROOT
 from chart.conftest import CHART, Helm
+from chart.values import CONSOLE, EVERYTHING_OF_CONSOLE, VARIANTS, WATCHED, configuration, one_of, version
 from desired.schemas import schema_errors
 from pgherd.api import KUBERNETES_VERSIONS
-from pgherd.api.configuration.configmap import parse_configmap
-from pgherd.api.configuration.crd_form import parse_operator_configuration
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.crd import crds
 from pgherd.kube.election import lease_name
 from rights import granted
 
-WATCHED = "configuration.kubernetes.watched_namespace"
-EVERYTHING: dict[str, Any] = {
-    "replicaCount": 3,
-    "image.tag": "1.2.3",
-    "imagePullSecrets": [{"name": "registry"}],
-    "controllerID.create": True,
-    "enableStreams": True,
-    "rbac.createAggregateClusterRoles": True,
-    "serviceAccount.annotations": {"a": "b"},
-    "podPriorityClass.name": "databases",
-    "extraArgs": ["--kubeqps", "20"],
-    "extraEnvs": [{"name": "TZ", "value": "UTC"}],
-    "deploymentAnnotations": {"a": "b"},
-    "podAnnotations": {"a": "b"},
-    "podLabels": {"a": "b"},
-    "priorityClassName": "system-cluster-critical",
-    "nodeSelector": {"a": "b"},
-    "tolerations": [{"operator": "Exists"}],
-    "affinity": {"nodeAffinity": {}},
-    "topologySpreadConstraints": [],
-    "apiTokenSecret": "token",
-    "webhook.enabled": True,
-    "service.annotations": {"a": "b"},
-    "networkPolicy.from": [{"namespaceSelector": {"matchLabels": {"name": "monitoring"}}}],
-    "networkPolicy.extraEgress": [{"ports": [{"port": 9000}]}],
-    "configuration.kubernetes.enable_owner_references": True,
-    "configuration.kubernetes.infrastructure_roles_secret_name": "roles",
-    "configuration.kubernetes.pod_environment_configmap": "operators/environment",
-}
-CONSOLE: dict[str, Any] = {
-    "console.enabled": True,
-    "console.address": "https://pgherd.example.org:8443/",
-    "console.signIn": {"issuer": "https://issuer.example.org", "clientID": "console"},
-}
-EVERYTHING_OF_CONSOLE: dict[str, Any] = {
-    **CONSOLE,
-    "console.readOnly": True,
-    "console.signIn.clientSecret": "console",
-    "console.signIn.authority": "issuer",
-    "console.impersonate": {"groups": ["payments", "Data Science"], "users": ["ann@example.org"]},
-    "console.service": {"type": "NodePort", "port": 8080, "nodePort": 30081, "annotations": {"a": "b"}},
-    "console.ingress": {
-        "enabled": True,
-        "ingressClassName": "nginx",
-        "annotations": {"a": "b"},
-        "tls": [{"secretName": "console", "hosts": ["pgherd.example.org"]}],
-    },
-    "console.from": [{"namespaceSelector": {"matchLabels": {"name": "ingress"}}}],
-    "console.podAnnotations": {"a": "b"},
-}
-VARIANTS: dict[str, dict[str, Any]] = {
-    "as shipped": {},
-    "everything": EVERYTHING,
-    "config map": {"configTarget": "ConfigMap"},
-    "endpoints": {"configuration.kubernetes_use_configmaps": False},
-    "own namespace": {WATCHED: ""},
-    "two namespaces": {WATCHED: "one,two", "enableStreams": True},
-    "webhook": {"webhook.enabled": True, "webhook.certificateSecret": "given", "webhook.failurePolicy": "Fail"},
-    "console": CONSOLE,
-    "everything of the console": EVERYTHING_OF_CONSOLE,
-    "console for two namespaces": {**EVERYTHING_OF_CONSOLE, WATCHED: "one,two"},
-    "bare": {
-        "rbac.create": False,
-        "serviceAccount.create": False,
-        "podPriorityClass.create": False,
-        "networkPolicy.enabled": False,
-        "podDisruptionBudget.enabled": False,
-        "livenessProbe": None,
-        "readinessProbe": None,
-        "existingConfiguration": "mine",
-    },
-}
 CLUSTER_WIDE = {"ClusterRole", "ClusterRoleBinding", "PriorityClass", "ValidatingWebhookConfiguration"}
 
 
 def kinds(objects: list[dict[str, Any]]) -> set[str]:
     return {one["kind"] for one in objects}
-
-
-def one_of(objects: list[dict[str, Any]], kind: str, name: str = "") -> dict[str, Any]:
-    (found,) = [one for one in objects if one["kind"] == kind and name in ("", one["metadata"]["name"])]
-    return found
-
-
-def configuration(objects: list[dict[str, Any]]) -> OperatorConfiguration:
-    """Parse the rendered configuration as the operator does."""
-    for one in objects:
-        if one["kind"] == "OperatorConfiguration":
-            return parse_operator_configuration(one)
-        if one["kind"] == "ConfigMap":
-            return parse_configmap(one["data"])
-    raise AssertionError("no configuration")
 
 
 def test_lint(helm: Helm) -> None:
@@ -132,9 +41,9 @@ def test_strict_schema_of_every_version(helm: Helm, variant: str) -> None:
     objects = helm.objects(VARIANTS[variant])
     known = [one for one in objects if not one["apiVersion"].startswith("acid.zalan.do")]
     assert known
-    for version in KUBERNETES_VERSIONS:
+    for kubernetes in KUBERNETES_VERSIONS:
         for one in known:
-            assert schema_errors(one, version) == []
+            assert schema_errors(one, kubernetes) == []
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
@@ -143,99 +52,6 @@ def test_every_name_is_unique_and_every_namespace_is_explicit(helm: Helm, varian
     names = [(one["kind"], one["metadata"].get("namespace"), one["metadata"]["name"]) for one in objects]
     assert len(set(names)) == len(names)
     assert all(bool(namespace) != (kind in CLUSTER_WIDE) for kind, namespace, _ in names)
-
-
-@pytest.mark.parametrize(
-    ("key", "value"),
-    [
-        ("replicas", 1),
-        ("image.tga", "1"),
-        ("networkPolicy.enable", True),
-        ("configuration.kubernetes.watched_namespaces", "a"),
-        ("configuration.kubernetes.spilo_runasuser", "root"),
-        ("configuration.wokers", 4),
-        ("configuration.sidecars", {"name": "a"}),
-        ("configTarget", "CRD"),
-        ("podDisruptionBudget.maxUnavailable", True),
-    ],
-)
-def test_a_misspelt_value_is_refused(helm: Helm, key: str, value: Any) -> None:
-    said = helm("template", "demo", str(CHART), *helm.given({key: value}), fails=True)
-    assert key.rpartition(".")[2] in said
-
-
-def test_every_option_is_a_value(helm: Helm) -> None:
-    """The schema knows all options of an OperatorConfiguration, and null for each of them."""
-    sections: dict[str, dict[str, Any]] = {}
-    for option in all_options().values():
-        if option.defaults.crd:
-            sections.setdefault(option.section, {})[option.key] = None
-    for section, options in sections.items():
-        key = f"configuration.{section}" if section else "configuration"
-        words = [word for name in options for word in ("--set-json", f"{key}.{name}=null")]
-        helm("template", "demo", str(CHART), *words)
-
-
-def test_the_configuration_follows_the_values(helm: Helm) -> None:
-    shipped = yaml.safe_load((CHART / "values.yaml").read_text())["configuration"]
-    config = configuration(helm.objects({}))
-    for section, content in shipped.items():
-        for key, value in content.items() if isinstance(content, dict) else ():
-            assert value_of(config, f"{section}.{key}") == value
-    assert config.docker_image == f"docker.io/pgherd/postgres:{version()}"
-    assert config.kubernetes.pod_priority_class_name == "demo-pgherd-pod"
-
-
-MANY: dict[str, Any] = {
-    "workers": 3,
-    "min_instances": -1,
-    "resync_period": "10m",
-    "kubernetes.spilo_runasuser": 1000650000,
-    "kubernetes.cluster_labels": {"application": "spilo", "made-by": "pgherd"},
-    "kubernetes.inherited_labels": ["team", "environment"],
-    "kubernetes.toleration": {"key": "postgres", "operator": "Exists", "effect": "NoSchedule"},
-    "kubernetes.persistent_volume_claim_retention_policy": {"when_deleted": "retain", "when_scaled": "delete"},
-    "kubernetes.custom_pod_annotations": {"a": "b:c,d"},
-    "kubernetes.master_pod_move_timeout": "20m",
-    "postgres_pod_resources.default_cpu_limit": "2",
-    "teams_api.postgres_superuser_teams": ["one", "two"],
-    "teams_api.team_api_role_configuration": {"log_statement": "all"},
-    "logical_backup.logical_backup_schedule": "30 00 * * *",
-    "load_balancer.custom_service_annotations": {},
-    "debug.debug_logging": False,
-}
-
-
-def test_both_forms_are_equivalent(helm: Helm) -> None:
-    values = {f"configuration.{path}": value for path, value in MANY.items()}
-    crd = configuration(helm.objects(values))
-    flat = configuration(helm.objects(values | {"configTarget": "ConfigMap"}))
-    for path in MANY:
-        assert value_of(crd, path) == value_of(flat, path) or path.endswith("custom_pod_annotations"), path
-    # A value with a separator keeps its quotes in this form (spec api 3.2); it does not become two.
-    assert flat.kubernetes.custom_pod_annotations == {"a": '"b:c,d"'}
-    assert value_of(crd, "kubernetes.spilo_runasuser") == 1000650000
-    assert value_of(crd, "workers") == 3
-
-
-@pytest.mark.parametrize(
-    "value",
-    [
-        {"configuration.sidecars": [{"name": "a", "image": "b"}]},
-        {"configuration.kubernetes.infrastructure_roles_secrets": [{"secretname": "a"}]},
-    ],
-    ids=["sidecars", "roles"],
-)
-def test_values_that_a_config_map_cannot_express_are_refused(helm: Helm, value: dict[str, Any]) -> None:
-    given = helm.given(value | {"configTarget": "ConfigMap"})
-    said = helm("template", "demo", str(CHART), *given, fails=True)
-    assert "To fix: configTarget: OperatorConfigurationCRD" in said
-    helm.objects(value)
-
-
-def test_null_removes_a_default(helm: Helm) -> None:
-    config = one_of(helm.objects({"configuration.kubernetes.pod_security_restricted": None}), "OperatorConfiguration")
-    assert "pod_security_restricted" not in config["configuration"]["kubernetes"]
 
 
 def test_roles_only_in_the_watched_namespaces(helm: Helm) -> None:
@@ -407,11 +223,6 @@ def test_pod_monitors_select_members_and_poolers(helm: Helm) -> None:
 def test_the_crds_are_the_models() -> None:
     found = {path.stem: yaml.load(path.read_text(), yaml.CSafeLoader) for path in (CHART / "crds").glob("*.yaml")}
     assert found == {crd["spec"]["names"]["plural"]: crd for crd in crds()}
-
-
-def version() -> str:
-    project: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    return str(project["version"])
 
 
 def test_one_version() -> None:

@@ -3,57 +3,22 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
-from controllers.told import events_of
-from desired.contexts import configuration
-from golden.files import PASSWORD
 from pgherd.api.conditions import ClusterStatus
-from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.replicas import replica_count
-from pgherd.facts import fingerprint
 from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.observed import Observed
 from pgherd.facts.secret_owner import CLUSTER
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
-from pgherd.plan.steps import CreateSecret, PatchObject
-from pgherd.planning.passes import plan_tear_down
-from plan.worlds import LEADER, NOW, REPLICA, context, deleted, effects, lines, make_cluster, observed, plan
+from pgherd.plan.steps import CreateSecret
+from plan.credential_secrets import ACROSS, APP, SHOP, TEMPLATE, claimed, secret
+from plan.worlds import LEADER, REPLICA, context, effects, lines, make_cluster, plan
 
-TEMPLATE = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
-ACROSS = {"enable_cross_namespace_secret": True}
 USERS = {"users": {"shop.reader": [], "app": []}}
-SHOP = f"Secret/{TEMPLATE.format('shop.reader')}"
-APP = f"Secret/{TEMPLATE.format('app')}"
-
-
-def secret(
-    role: str, *, namespace: str = "pg-demo", password: str | None = "theirs", **metadata: Any
-) -> dict[str, Any]:
-    """Return a Secret that a user or another operator created."""
-    data = {} if password is None else {"password": base64.b64encode(password.encode()).decode()}
-    return {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": {"name": TEMPLATE.format(role), "namespace": namespace, **metadata},
-        "data": data,
-    }
-
-
-def claimed(by: str, **more: Any) -> dict[str, Any]:
-    return secret(
-        "shop.reader", namespace="shop", labels={"cluster-name": "acid-demo"}, annotations={CLUSTER: by}, **more
-    )
-
-
-# --- other namespaces
 
 
 def test_a_secret_in_another_namespace_names_its_cluster() -> None:
@@ -109,198 +74,6 @@ def test_the_cluster_in_that_namespace_does_not_write_it_either() -> None:
     made = plan([LEADER], spec={"users": {"pg-demo.reader": []}}, was={}, options=ACROSS, had={}, extra=[theirs])
     assert effects(made) == []
     assert lines(made, "roles")[0].startswith(f"Secret/{name} is held back: belongs to cluster other/acid-demo")
-
-
-# Under another name
-
-RENAMED = {"secret_name_template": "{cluster}.{username}.login"}
-
-
-def previous(role: str, username: str = "", **annotations: str) -> dict[str, Any]:
-    """Return a Secret that the operator wrote under the default name, with a password that no test generates."""
-    made = secret(role, labels={"cluster-name": "acid-demo"}, annotations={fingerprint.APPLIED: "1", **annotations})
-    return {**made, "data": {**made["data"], "username": base64.b64encode((username or role).encode()).decode()}}
-
-
-def created(made: Plan) -> dict[str, tuple[str, str]]:
-    """Name of each Secret to create, with the user name and password in it."""
-    secrets = [step.manifest for step in made.steps if isinstance(step, CreateSecret)]
-    return {
-        one["metadata"]["name"]: (
-            base64.b64decode(one["data"]["username"]).decode(),
-            base64.b64decode(one["data"]["password"].reveal()).decode(),
-        )
-        for one in secrets
-    }
-
-
-def test_a_secret_under_another_name_keeps_the_password() -> None:
-    """System roles, the pooler's and those of the manifest; also a login that was rotated."""
-    spec = {"users": {"app": [], "web_site": []}, "enableConnectionPooler": True}
-    logins = {"postgres": "", "standby": "", "pooler": "", "app": "app260228", "web_site": ""}
-    found = [previous(role.replace("_", "-"), username or role) for role, username in logins.items()]
-    made = plan([LEADER, REPLICA], spec=spec, options=RENAMED, had={}, extra=found)
-    assert created(made) == {
-        f"acid-demo.{role.replace('_', '-')}.login": (username or role, "theirs") for role, username in logins.items()
-    }
-
-
-def test_a_new_role_gets_a_new_password_with_any_template() -> None:
-    made = plan([LEADER], spec={"users": {"app": []}}, was={}, options=RENAMED, had={}, extra=[previous("apple")])
-    assert created(made)["acid-demo.app.login"] == ("app", PASSWORD)
-
-
-def test_the_previous_secret_follows_the_current_one() -> None:
-    """An application that still reads it keeps working after a rotation."""
-    around: dict[str, Any] = {"spec": {"users": {"app": []}}, "options": RENAMED}
-    made = plan([LEADER], **around, extra=[previous("app")])
-    (step,) = [step for step in made.steps if isinstance(step, PatchObject) and step.kind == "Secret"]
-    assert step.describe() == f"copy the current login on {APP}"
-    data = {key: getattr(value, "reveal", lambda value=value: value)() for key, value in step.patch["data"].items()}
-    assert {key: base64.b64decode(value).decode() for key, value in data.items()} == {
-        "username": "app",
-        "password": PASSWORD,
-    }
-    same = previous("app", **{REPLACED_BY: "acid-demo.app.login"})
-    same["data"]["password"] = base64.b64encode(PASSWORD.encode()).decode()
-    assert effects(plan([LEADER], **around, extra=[same])) == []
-
-
-def test_the_pooler_takes_its_previous_secret_along() -> None:
-    marked = previous("pooler", **{REPLACED_BY: "acid-demo.pooler.login"})
-    marked["metadata"]["labels"] |= {"application": "db-connection-pooler"}
-    written = {"f:metadata": {"f:annotations": {f"f:{fingerprint.APPLIED}": {}}}}
-    marked["metadata"]["managedFields"] = [{"manager": "pgherd", "operation": "Update", "fieldsV1": written}]
-    made = plan([LEADER], options=RENAMED, was={"enableConnectionPooler": True}, extra=[marked])
-    assert {"delete Secret/acid-demo.pooler.login", f"delete Secret/{TEMPLATE.format('pooler')}"} <= {*effects(made)}
-
-
-def test_a_secret_that_a_user_created_is_not_written() -> None:
-    theirs = {**previous("copy", "app")}
-    theirs["metadata"] = {**theirs["metadata"], "annotations": {}}
-    assert effects(plan([LEADER], spec={"users": {"app": []}}, extra=[theirs])) == []
-
-
-def test_a_name_that_is_used_again_is_not_obsolete() -> None:
-    marked = previous("app", **{REPLACED_BY: "acid-demo.app.login"})
-    made = plan([LEADER], spec={"users": {"app": []}}, extra=[marked])
-    assert f"unmark on {APP}" in effects(made)
-
-
-def test_a_secret_in_another_namespace_cannot_set_the_password_of_another_role() -> None:
-    """Users who can create Secrets in a namespace must not be able to choose the superuser's password."""
-    theirs = previous("postgres", **{CLUSTER: "pg-demo/acid-demo"})
-    theirs["metadata"]["namespace"] = "shop"
-    made = plan([LEADER], options={**RENAMED, **ACROSS}, had={}, without="everything", extra=[theirs])
-    assert created(made)["acid-demo.postgres.login"] == ("postgres", PASSWORD)
-
-
-# --- deletion
-
-
-def end(seen: Observed, **options: Any) -> tuple[list[str], str]:
-    """The deleted Secrets and the final message; nothing else of the cluster remains."""
-    seen = replace(seen, instances=(), children={"Secret": seen.children.get("Secret", {})})
-    config = configuration(**options)
-    told: list[str] = []
-    while True:
-        made = plan_tear_down(seen, config, NOW).plan
-        going = [step for step in made.effects if step.describe().startswith("delete ")]
-        if not going:
-            (release,) = made.effects
-            return told, release.reason
-        told += [f"{step.describe()} in {step.namespace}" for step in going]  # type: ignore[attr-defined]
-        gone = {(step.namespace, step.name) for step in going}  # type: ignore[attr-defined]
-        left = {
-            place: one
-            for place, one in seen.children["Secret"].items()
-            if (one.metadata.namespace, one.metadata.name) not in gone
-        }
-        seen = replace(seen, children={"Secret": left})
-
-
-SYSTEM = ["Secret/" + TEMPLATE.format(role) for role in ("postgres", "standby")]
-OWN = [f"delete {name} in pg-demo" for name in SYSTEM]
-
-
-def test_a_secret_in_another_namespace_is_deleted_with_its_cluster() -> None:
-    seen = observed([LEADER], spec={"users": {"shop.reader": []}}, options=ACROSS, metadata=deleted())
-    told, word = end(seen, **ACROSS)
-    assert sorted(told) == sorted([*OWN, f"delete {SHOP} in shop"])
-    assert word == "all children are gone"
-
-
-@pytest.mark.parametrize(
-    ("theirs", "why"),
-    [
-        (claimed("other/acid-demo"), "it belongs to cluster other/acid-demo"),
-        (
-            secret("shop.reader", namespace="shop", labels={"cluster-name": "acid-demo"}),
-            "no annotation pgherd.io/cluster says that it belongs to this cluster",
-        ),
-    ],
-    ids=["of another", "without owner"],
-)
-def test_a_secret_in_another_namespace_stays_unless_it_is_certainly_ours(theirs: Mapping[str, Any], why: str) -> None:
-    seen = observed(
-        [LEADER],
-        spec={"users": {"shop.reader": []}},
-        was={},
-        options=ACROSS,
-        had={},
-        extra=[theirs],
-        metadata=deleted(),
-    )
-    told, word = end(seen, **ACROSS)
-    assert sorted(told) == sorted(OWN)
-    assert word == f"all children are gone; Secret shop/{TEMPLATE.format('shop.reader')} stays: {why}"
-
-
-def test_a_local_secret_of_a_cluster_with_the_same_name_stays() -> None:
-    """Clusters ``pg-demo/acid-demo`` and ``other/acid-demo``; the latter has a user ``pg-demo.reader``."""
-    labels = {"cluster-name": "acid-demo"}
-    here = secret("pg-demo.reader", labels=labels, annotations={CLUSTER: "other/acid-demo"})
-    by_reference = secret("pg-demo.writer", labels=labels)
-    prepared = secret("shop-owner-user", labels=labels)
-    removed = secret("former", labels=labels)
-    extra = [here, by_reference, prepared, removed]
-    seen = observed([LEADER], options=ACROSS, extra=extra, metadata=deleted())
-    told, word = end(seen, **ACROSS)
-    assert sorted(told) == sorted([*OWN, f"delete Secret/{TEMPLATE.format('former')} in pg-demo"])
-    doubt = "stays: it may belong to a cluster of the same name in another namespace"
-    assert word.split("; ") == [
-        "all children are gone",
-        f"Secret pg-demo/{TEMPLATE.format('pg-demo.reader')} stays: it belongs to cluster other/acid-demo",
-        f"Secret pg-demo/{TEMPLATE.format('pg-demo.writer')} {doubt}",
-        f"Secret pg-demo/{TEMPLATE.format('shop-owner-user')} {doubt}",
-    ]
-
-
-def test_without_the_option_all_local_secrets_belong_to_this_cluster() -> None:
-    dotted = secret("pg-demo.writer", labels={"cluster-name": "acid-demo"})
-    told, word = end(observed([LEADER], extra=[dotted], metadata=deleted()))
-    assert sorted(told) == sorted([*OWN, f"delete Secret/{TEMPLATE.format('pg-demo.writer')} in pg-demo"])
-    assert word == "all children are gone"
-
-
-def test_unreadable_secrets_are_reported_at_the_end() -> None:
-    seen = observed([LEADER], options=ACROSS, metadata=deleted())
-    seen = replace(seen, unread={f"Secret shop/{TEMPLATE.format('shop.reader')}": "forbidden"})
-    told, word = end(seen, **ACROSS)
-    assert told == OWN
-    assert word.endswith(f"; Secret shop/{TEMPLATE.format('shop.reader')} stays: it cannot be read (forbidden)")
-
-
-def test_a_kept_secret_causes_an_event() -> None:
-    seen = observed([], metadata=deleted(), without="everything")
-    assert events_of(plan_tear_down(seen, configuration(), NOW).plan) == []
-    left = replace(seen, unread={"Secret shop/a": "forbidden"})
-    assert events_of(plan_tear_down(left, configuration(), NOW).plan) == [
-        "Warning Delete all children are gone; Secret shop/a stays: it cannot be read (forbidden)"
-    ]
-
-
-# --- unusable Secrets
 
 
 def with_catalogs(seen: Cluster, *roles: str) -> Cluster:
@@ -380,9 +153,6 @@ def test_a_secret_with_the_name_of_another_role_changes_no_password_of_that_one(
     assert "theirs" not in passwords
     last = other_roles(lines(made, "roles"))[-1]
     assert last.startswith(f"{APP} data.username is held back: is the name of another role")
-
-
-# Secrets and roles
 
 
 def test_a_role_is_created_after_its_secret() -> None:

@@ -20,13 +20,14 @@ def test_pods_of_an_ordinary_user() -> None:
     with tempfile.TemporaryDirectory() as folder:
         Path(folder).chmod(0o777)
         sandbox = probe(Path(folder), user="nobody")
-        tests = Path(__file__).with_name("test_pods.py")
-        path = os.pathsep.join([*sandbox.pythonpath.split(os.pathsep), str(tests.parents[2])])
+        tests = Path(__file__).parent
+        path = os.pathsep.join([*sandbox.pythonpath.split(os.pathsep), str(tests.parents[1])])
         plugins = ["-p", "no:cacheprovider", "-p", "no:xdist", "-q", "-k", SELECTION]
+        files = [str(tests / name) for name in ("test_pods.py", "test_restarts.py")]
         environment = {"PATH": os.environ["PATH"], "PYTHONPATH": path, "TMPDIR": folder, "HOME": folder}
         done = subprocess.run(
-            [*sandbox.become, sandbox.python, "-B", "-m", "pytest", *plugins, str(tests)],
-            env=environment, cwd=tests.parents[3], capture_output=True, text=True, check=False,
+            [*sandbox.become, sandbox.python, "-B", "-m", "pytest", *plugins, *files],
+            env=environment, cwd=tests.parents[2], capture_output=True, text=True, check=False,
         )  # fmt: skip
         assert done.returncode == 0, done.stdout[-6000:] + done.stderr[-2000:]
         assert " passed" in done.stdout
