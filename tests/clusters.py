@@ -86,7 +86,7 @@ class Cluster:
         return self.api.get(self.path)
 
     @property
-    def word(self) -> str:
+    def summary(self) -> str:
         return str(self.resource.get("status", {}).get("PostgresClusterStatus", ""))
 
     def condition(self, kind: str) -> Mapping[str, str]:

@@ -68,7 +68,7 @@ def test_every_field_and_option_has_one_verdict() -> None:
     assert set(all_options()) <= set(rows)
     for path, word in rows.items():
         expected = verdict_of_field(path) if path.startswith("spec") else verdict_of_option(path)
-        assert word == str(expected.word), path
+        assert word == str(expected.support), path
     assert {path for path in rows if not path.startswith("spec")} == set(all_options())
 
 
@@ -76,7 +76,7 @@ def test_every_field_and_option_has_one_verdict() -> None:
 def test_an_option_is_read_exactly_if_it_is_listed_as_supported(path: str) -> None:
     verdict, key = verdict_of_option(path), all_options()[path].key
     gap = support.gap_of_option(path)
-    if verdict.word in (Support.SUPPORTED, Support.DIFFERS):
+    if verdict.support in (Support.SUPPORTED, Support.DIFFERS):
         assert is_read(key), "nothing reads it: it belongs to a gap, or has no effect"
     elif gap is None or not gap.partly:
         assert not is_read(key), "something reads it by now: take it off the list of what is missing"
@@ -110,7 +110,7 @@ def test_a_supported_field_is_read() -> None:
         for path, name in found.items()
         if not is_read(name) and name not in texts and path.rpartition(".")[2] not in texts
     }
-    assert {path for path in unread if verdict_of_field(path).word in (Support.SUPPORTED, Support.DIFFERS)} == set()
+    assert {path for path in unread if verdict_of_field(path).support in (Support.SUPPORTED, Support.DIFFERS)} == set()
 
 
 def test_paths_of_gaps_exist_and_are_unique() -> None:

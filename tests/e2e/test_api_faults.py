@@ -23,7 +23,7 @@ MANY = 50
 def bare(paper: LocalkubePlatform) -> Iterator[Cluster]:
     """A cluster that has children but no members."""
     cluster = Cluster(paper.api, "acid-bare").create(numberOfInstances=0)
-    eventually(lambda: cluster.word == "Running", "its children are made")
+    eventually(lambda: cluster.summary == "Running", "its children are made")
     yield cluster
     paper.clear_faults()
 
@@ -70,7 +70,7 @@ def test_children_are_restored(paper: LocalkubePlatform, bare: Cluster, faults: 
     eventually(lambda: (paper.api.find(other) or {"metadata": {"uid": uid}})["metadata"]["uid"] != uid, "a new one")
     eventually(paper.struck, "the fault was met")
     paper.clear_faults()
-    eventually(lambda: bare.word == "Running", "nothing bad is said about the cluster")
+    eventually(lambda: bare.summary == "Running", "nothing bad is said about the cluster")
     assert bare.condition("Degraded")["status"] == "False"
 
 
@@ -80,7 +80,7 @@ def test_stale_list(paper: LocalkubePlatform, bare: Cluster) -> None:
     revision = int(paper.api.get(f"{paper.core}/services")["metadata"]["resourceVersion"])
     paper.api.merge(path, {"metadata": {"annotations": {"visitor": "was here"}}})
     late = Cluster(paper.api, "acid-late").create(numberOfInstances=0)
-    eventually(lambda: late.word == "Running", "a cluster that the stale list does not know")
+    eventually(lambda: late.summary == "Running", "a cluster that the stale list does not know")
     uids = {name: one["metadata"]["uid"] for name, one in late.children("services").items()}
     faults: list[dict[str, Any]] = [
         {"action": "stale", "verb": "list", "revision": revision, "times": 2},
@@ -92,7 +92,7 @@ def test_stale_list(paper: LocalkubePlatform, bare: Cluster) -> None:
     paper.api.call("DELETE", path)
     eventually(lambda: paper.api.find(path), "it is there again")
     assert {name: one["metadata"]["uid"] for name, one in late.children("services").items()} == uids
-    assert late.word == "Running"
+    assert late.summary == "Running"
 
 
 def test_api_server_restored_from_a_backup(paper: LocalkubePlatform, bare: Cluster) -> None:
@@ -105,7 +105,7 @@ def test_api_server_restored_from_a_backup(paper: LocalkubePlatform, bare: Clust
     bare.change(replicaServiceAnnotations={"history": "lost"})
     eventually(lambda: "history" in paper.api.get(path)["metadata"]["annotations"], "the change is carried out")
     forgotten = Cluster(paper.api, "acid-forgotten").create(numberOfInstances=0)
-    eventually(lambda: forgotten.word == "Running", "a cluster that the backup does not know")
+    eventually(lambda: forgotten.summary == "Running", "a cluster that the backup does not know")
 
     paper.localkube.stop()
     for file in paper.home.glob("objects.sqlite*"):

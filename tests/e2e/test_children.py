@@ -108,7 +108,7 @@ def test_definitions_are_brought_up_to_date_at_the_start(paper: Platform) -> Non
 def test_deletion_during_a_pass_is_not_forgotten(paper: LocalkubePlatform, cluster: Cluster) -> None:
     """Without a finalizer the deletion is seen once. It arrives during an idle pass, which must not be the last."""
     cluster.create(numberOfInstances=0)
-    eventually(lambda: cluster.word == "Running", "it is made")
+    eventually(lambda: cluster.summary == "Running", "it is made")
     paper.fault("slow", verb="patch", resource="postgresqls.acid.zalan.do", subresource="status", seconds=3)
     try:
         # This changes only the generation in the status.

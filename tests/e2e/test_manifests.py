@@ -68,7 +68,7 @@ def test_kubectl_names_the_fault(kubectl: Kubectl) -> None:
 
 def test_unknown_field_is_pruned_without_validation(paper: Platform, cluster: Cluster) -> None:
     cluster.create(numberOfInstances=0, replicas=3)
-    eventually(lambda: cluster.word == "Running", "it is made")
+    eventually(lambda: cluster.summary == "Running", "it is made")
     assert "replicas" not in cluster.resource["spec"]
 
 
@@ -99,22 +99,22 @@ def test_stored_fault_is_reported_and_fixed(
     named: str,
 ) -> None:
     cluster.create(numberOfInstances=0, **spec)
-    eventually(lambda: cluster.word == "CreateFailed", "the status says so")
+    eventually(lambda: cluster.summary == "CreateFailed", "the status says so")
     assert cluster.condition(condition)["status"] == "False"
     assert named in cluster.condition(condition)["message"]
     assert not cluster.children("statefulsets", "apps/v1")
     eventually(lambda: any(one.startswith("Create: ") and named in one for one in warnings(cluster)), "an event tells")
 
     neighbour = Cluster(paper.api, f"{cluster.name}-neighbour").create(numberOfInstances=0)
-    eventually(lambda: neighbour.word == "Running", "others go on")
+    eventually(lambda: neighbour.summary == "Running", "others go on")
     paper.api.call("DELETE", neighbour.path)
 
     cluster.change(**fix)
-    eventually(lambda: cluster.word == "Running", "corrected, it is made")
+    eventually(lambda: cluster.summary == "Running", "corrected, it is made")
     assert cluster.condition(condition)["status"] == "True"
     children = versions(cluster)
     cluster.change(**spec)
-    eventually(lambda: cluster.word == "UpdateFailed", "a bad change is a failed update")
+    eventually(lambda: cluster.summary == "UpdateFailed", "a bad change is a failed update")
     assert versions(cluster) == children, "what is there stays as it is"
 
 
@@ -130,7 +130,7 @@ def versions(cluster: Cluster) -> Mapping[str, str]:
 def test_name_too_long(paper: Platform, cluster: Cluster) -> None:
     """The API server stores up to 253 characters. A label of the pods has 63, of which 11 are for the revision."""
     cluster.create(numberOfInstances=0)
-    eventually(lambda: cluster.word == "CreateFailed", "the status says so")
+    eventually(lambda: cluster.summary == "CreateFailed", "the status says so")
     eventually(lambda: "at most 52 characters" in cluster.condition("ConfigurationValid")["message"], "with the cure")
     assert not cluster.children("services"), "nothing is made for it"
     eventually(lambda: any("at most 52 characters" in one for one in warnings(cluster)), "an event tells")

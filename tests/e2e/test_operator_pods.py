@@ -82,7 +82,7 @@ def test_operator_follows_its_token(place: KubernetesPlatform, tmp_path: Path) -
     place.operator.start()
     try:
         cluster = Cluster(place.api, "acid-token").create(numberOfInstances=0)
-        eventually(lambda: cluster.word == "Running", "it is made")
+        eventually(lambda: cluster.summary == "Running", "it is made")
         holder = place.lease_holder()
         (tmp_path / "token").write_text(token(place, "second"))
         place.api.call("DELETE", f"{place.core}/secrets/first")

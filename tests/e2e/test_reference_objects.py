@@ -178,7 +178,7 @@ def test_event_streams(bare: Platform, single: Cluster) -> None:
 
     eventually(lambda: here() == ("fes_foo_shop of_a_person", "by_hand fes_foo_shop", 1), "one stream")
     eventually(lambda: "no table public.nothing" in single.condition("Progressing")["message"], "the other is named")
-    eventually(lambda: single.word == "Running", "and holds nothing up")
+    eventually(lambda: single.summary == "Running", "and holds nothing up")
     started = single.ask("SELECT pg_postmaster_start_time()")
     single.change(streams=None)
     eventually(lambda: here() == ("of_a_person", "by_hand", 0), "nothing of the streams is left")

@@ -47,7 +47,7 @@ ROWS = [
 
 
 def summaries(rows: list[Row], *, needing: bool) -> list[str]:
-    return [f"{len(it.rows)} {it.health.word}: {it.sentence}" for it in matters(rows, needing_attention=needing)]
+    return [f"{len(it.rows)} {it.health.label}: {it.sentence}" for it in matters(rows, needing_attention=needing)]
 
 
 def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None:
@@ -103,7 +103,7 @@ WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Su
 )
 def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], expected: tuple[str, bool]) -> None:
     found = row(cluster("x", **{**HEALTHY, **condition}))
-    assert (found.health.word, found.needs_attention) == expected
+    assert (found.health.label, found.needs_attention) == expected
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], e
 )
 def test_a_new_cluster_that_cannot_start_needs_action(why: str) -> None:
     found = row(cluster("x", Ready=("False", "NoPrimary", why), Progressing=("True", "Creating", "")))
-    assert (found.health.word, found.needs_attention) == ("degraded", True)
+    assert (found.health.label, found.needs_attention) == ("degraded", True)
 
 
 def test_a_hibernated_cluster_is_in_its_desired_state() -> None:

@@ -25,7 +25,7 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
         "pgherd_cluster_status",
         "PostgresClusterStatus of the cluster, as a label; always 1.",
         "status",
-        ((reading.key, ((reading.word, 1.0),)) for reading in readings),
+        ((reading.key, ((reading.summary, 1.0),)) for reading in readings),
     )
     yield _labelled(
         "pgherd_cluster_condition",

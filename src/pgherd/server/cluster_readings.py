@@ -63,7 +63,7 @@ class Reading:
     pauses: Mapping[Origin, float] = field(default_factory=dict)
 
     @property
-    def word(self) -> str:
+    def summary(self) -> str:
         return str(self.status.get("PostgresClusterStatus") or "Unknown")
 
     @property

@@ -32,7 +32,7 @@ class Health(IntEnum):
     """It has no members because its manifest asks for none."""
 
     @property
-    def word(self) -> str:
+    def label(self) -> str:
         return self.name.lower()
 
     @property
@@ -57,7 +57,7 @@ class Recovery:
     sentence: str = "no archive reported"
 
     @property
-    def word(self) -> str:
+    def label(self) -> str:
         return ("not safe", "not known", "safe")[self.rank]
 
 
@@ -213,7 +213,7 @@ def _fits(entry: Row, word: str) -> bool:
     field, comparison, value = match.groups()
     if field == "status":
         value = "healthy" if value == "well" else value  # for bookmarks from 0.1.0
-        return not entry.health.is_in_desired_state if value == "not-ok" else entry.health.word == value
+        return not entry.health.is_in_desired_state if value == "not-ok" else entry.health.label == value
     present = str(getattr(entry, field)).lower()
     if comparison is None:
         return present == value

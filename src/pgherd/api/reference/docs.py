@@ -215,7 +215,7 @@ def compatibility_page() -> str:
     """Every field and option with its verdict, what is missing, and the list of differences with their reasons."""
     options = {path: verdict_of_option(path) for path in all_options()}
     fields = dict(_field_verdicts())
-    counts = Counter(verdict.word for verdict in (*fields.values(), *options.values()))
+    counts = Counter(verdict.support for verdict in (*fields.values(), *options.values()))
     lines = [
         "# Compatibility with the Zalando Postgres Operator",
         "",
@@ -289,7 +289,7 @@ def _gap_rows() -> Iterator[tuple[str, str, str]]:
 
 def _verdict_row(path: str, verdict: Verdict) -> tuple[str, str, str]:
     anchors = {Support.NOT_YET: "#missing", Support.DIFFERS: "#differences"}
-    word = f"[{verdict.word}]({anchors[verdict.word]})" if verdict.word in anchors else str(verdict.word)
+    word = f"[{verdict.support}]({anchors[verdict.support]})" if verdict.support in anchors else str(verdict.support)
     return f"`{path}`", word, _escaped(verdict.note)
 
 

@@ -80,7 +80,7 @@ class Support(StrEnum):
 class Verdict:
     """``note``: why, or what is missing."""
 
-    word: Support
+    support: Support
     note: str = ""
 
 
@@ -115,7 +115,7 @@ def verdict_of_option(path: str) -> Verdict:
         (path, f"configuration.{path}"), (*SCHEMA_DIFFERENCES, *DEFAULT_DIFFERENCES, *BEHAVIOUR_DIFFERENCES)
     )
     deprecated = "deprecated" if state is State.DEPRECATED else ""
-    return Verdict(verdict.word, "; ".join(filter(None, (deprecated, verdict.note))))
+    return Verdict(verdict.support, "; ".join(filter(None, (deprecated, verdict.note))))
 
 
 def _differing(paths: tuple[str, ...], entries: tuple[Difference, ...]) -> Verdict:
