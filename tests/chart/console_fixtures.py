@@ -27,6 +27,7 @@ PEOPLE = {
     "ann": {"email": "ann@example.org", "groups": ["payments"]},
     "eve": {"email": "eve@example.org", "groups": ["shop", "system:masters"]},
     "mark": {"email": f"{MARKUP}@example.org", "groups": ["payments"]},
+    "vera": {"email": "vera@example.org", "groups": ["payments"]},
     "guest": {"email": "guest@example.org", "groups": ["visitors"]},
 }
 

@@ -344,10 +344,10 @@ def test_a_viewer_of_two_namespaces_of_forty(at: Audited, console: SharedConsole
     with chromium() as browser:
         page = browser.new_context(ignore_https_errors=True).new_page()
         page.goto(console.address)
-        page.locator("[name=login]").fill("ann")
+        # A new user, because the console caches permissions for a minute.
+        page.locator("[name=login]").fill("vera")
         page.locator("[name=password]").fill("x")
         page.locator("[type=submit]").click()
-        # Permissions are cached for a minute.
         title = page.get_by_role("heading", level=1)
         expect(title).to_contain_text(f"of {len(resource_versions(at))} clusters", timeout=MILLISECONDS)
         assert "team-" not in page.content()
@@ -363,4 +363,4 @@ def test_a_viewer_of_two_namespaces_of_forty(at: Audited, console: SharedConsole
         )
         assert forged.status == 403
     refused = [line for line in at.log.read_text().splitlines() if "shop-db" in line and '"code":403' in line]
-    assert any("ann@example.org" in line for line in refused), "the audit log knows who it was"
+    assert any("vera@example.org" in line for line in refused), "the audit log knows who it was"
