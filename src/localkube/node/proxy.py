@@ -68,13 +68,13 @@ class _Client(_Half):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        assert self.transport
-        self.transport.pause_reading()
         self._listener.sessions.add(self)
         self._dial = asyncio.create_task(self._connect())
 
     async def _connect(self) -> None:
         assert self.transport
+        # Before Python 3.11.4, pausing in connection_made has no effect. This task starts before the first read.
+        self.transport.pause_reading()
         loop = asyncio.get_running_loop()
         for target in self._listener.candidates():
             self.target = target
