@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import io
 import json
 import os
 import subprocess
 import sys
-import tarfile
 from pathlib import Path
 
 import yaml
@@ -23,8 +21,8 @@ CHECKOUT = ROOT / "src"
 def release(directory: Path) -> Path:
     """Unpack the source of the release from Git, and return its directory."""
     archive = subprocess.run(["git", "archive", RELEASE, "src"], cwd=ROOT, capture_output=True, check=True).stdout
-    with tarfile.open(fileobj=io.BytesIO(archive)) as source:
-        source.extractall(directory, filter="data")
+    directory.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
     subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
     return directory / "src"
 
