@@ -7,18 +7,21 @@ from __future__ import annotations
 
 import os
 import re
+import socket
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from clusters import Cluster, example
+from e2e.test_recovery import done
 from kubectl import Kubectl, kubectl_path
 from operation_objects import ask, begin, ended
-from platforms import Platform, eventually
+from platforms import Platform, eventually, platform
 from postgresql_server import binaries
 
 __all__ = ["kubectl_path"]
@@ -156,6 +159,40 @@ def test_clients_wait_while_the_data_is_swapped(new_cluster: Callable[[], Cluste
         cluster.wait_settled(members=1)
         clients.goes_on()
         assert clients.errors() == []
+
+
+@pytest.mark.needs("folders")
+def test_clients_wait_for_a_restore_in_place_and_a_restart(tmp_path: Path) -> None:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
+        place.operator.start()
+        cluster = with_counters(Cluster(place.api, "acid-restored"))
+        assert ask(cluster, "Backup", "first")["phase"] == "Succeeded"
+        with bench(cluster, tmp_path, clients=20) as clients:
+            clients.goes_on()
+            target = cluster.ask("SELECT now()").isoformat()
+            clients.goes_on()
+            for words in (("--in-place", "--at", target), ("--back",)):
+                done(place, "restore", cluster.name, *words, "--yes")
+                cluster.wait_settled(members=2)
+                clients.goes_on()
+            done(place, "restart", cluster.name, "--yes")
+            clients.goes_on()
+            assert clients.errors() == []
+
+
+def test_clients_wait_for_a_cluster_that_wakes_up(cluster: Cluster) -> None:
+    cluster.change(hibernated=True)
+    eventually(lambda: not cluster.children("pods"), "all pods are gone")
+    address = cluster.service_address("-pooler")
+    cluster.change(hibernated=False)
+
+    def listens() -> bool:
+        with socket.socket() as connection:
+            return connection.connect_ex((address, 5432)) == 0
+
+    eventually(listens, "the pooler takes clients")
+    with psycopg.connect(host=address, user="app_user", password=cluster.password("app_user"), dbname="app") as session:
+        assert session.execute("UPDATE counters SET count = 1").rowcount == CLIENTS
 
 
 def test_no_client_notices_a_move_to_smaller_volumes(new_cluster: Callable[[], Cluster], tmp_path: Path) -> None:
