@@ -166,7 +166,7 @@ def test_clients_wait_for_a_restore_in_place_and_a_restart(tmp_path: Path) -> No
     with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
         place.operator.start()
         cluster = with_counters(Cluster(place.api, "acid-restored"))
-        assert ask(cluster, "Backup", "first")["phase"] == "Succeeded"
+        eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "there is a backup")
         with bench(cluster, tmp_path, clients=20) as clients:
             clients.goes_on()
             target = cluster.ask("SELECT now()").isoformat()

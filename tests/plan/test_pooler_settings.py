@@ -44,6 +44,7 @@ def test_a_new_pod_is_configured_without_a_visible_change() -> None:
     assert changes(reporting(STARTED)) == [{WRITABLE: "true", DRAIN: "30"}]
     assert list(plan_cluster(reporting(STARTED)).steps) == []
     assert changes(reporting(CONFIGURED)) == []
+    assert changes(reporting(STARTED, patroni="no pod runs")) == [{WRITABLE: "true", DRAIN: "30"}]
 
 
 def test_a_sidecar_does_not_drain() -> None:
@@ -53,10 +54,10 @@ def test_a_sidecar_does_not_drain() -> None:
 
 def test_clients_of_a_standby_cluster_do_not_wait_for_writes() -> None:
     standby = {**POOLED, "standby": {"standby_host": "source"}}
-    assert changes(reporting(CONFIGURED, spec=standby, was=POOLED)) == [{WRITABLE: ""}], "before the demotion"
+    assert changes(reporting(CONFIGURED, spec=standby, was=POOLED)) == [{WRITABLE: "false"}], "before the demotion"
     not_promoted = {"was": standby, "dynamic": {"standby_cluster": {"host": "source"}}}
-    assert changes(reporting(CONFIGURED | {WRITABLE: ""}, STANDBY_LEADER, **not_promoted)) == []
-    assert changes(reporting(CONFIGURED | {WRITABLE: ""}, patroni="no answer")) == []
+    assert changes(reporting(CONFIGURED | {WRITABLE: "false"}, STANDBY_LEADER, **not_promoted)) == []
+    assert changes(reporting(CONFIGURED | {WRITABLE: "false"}, patroni="no answer")) == []
 
 
 def test_a_pool_size_replaces_no_pod() -> None:

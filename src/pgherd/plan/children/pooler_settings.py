@@ -69,7 +69,7 @@ def plan_pooler_settings(cluster: Cluster) -> Iterator[Step]:
     ctx = cluster.context
     for role in () if unknown_users(ctx) else poolers(ctx):
         for gate in _gates(cluster, role):
-            desired = _writable(cluster, role) | ({} if gate.is_sidecar else _of_own_pod(cluster, role, gate))
+            desired = _writable(cluster, role, gate) | ({} if gate.is_sidecar else _of_own_pod(cluster, role, gate))
             if changes := {name: value for name, value in desired.items() if gate.settings.get(name, value) != value}:
                 yield ConfigurePooler(reason="PgBouncer runs with other settings", gate=gate, settings=changes)
 
@@ -109,16 +109,17 @@ def _gates(cluster: Cluster, role: ServiceRole) -> Iterator[Gate]:
     return (gate for gate in cluster.observed.gates if gate.pooler == name and not gate.terminating)
 
 
-def _writable(cluster: Cluster, role: ServiceRole) -> dict[str, str]:
-    """Clients of replicas and of a standby cluster must not wait for writes. Empty while that is unknown."""
+def _writable(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, str]:
+    """Clients of replicas and of a standby cluster must not wait for writes."""
     if role is ServiceRole.REPLICA:
         return {}
     if cluster.postgresql.is_standby:
-        return {WRITABLE: ""}
+        return {WRITABLE: "false"}
     patroni = cluster.observed.patroni
     if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
-        return {}
-    return {WRITABLE: "" if patroni.dynamic.get(SECTION) else "true"}
+        # A new pod cannot wait for Patroni's answer, because a starting cluster is briefly read-only.
+        return {WRITABLE: gate.settings.get(WRITABLE) or "true"}
+    return {WRITABLE: "false" if patroni.dynamic.get(SECTION) else "true"}
 
 
 def _of_own_pod(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, str]:
