@@ -25,7 +25,7 @@ PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
 CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
 FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}}"
-POOLERS = 'namespace="$namespace", pod=~"$postgresql-pooler-.+"'
+POOLERS = 'namespace="$namespace", pod=~"$postgresql-(pooler-.+|[0-9]+)"'
 FROM_PODS = "Needs the chart value podMonitors.enabled (docs/monitoring.md)."
 
 

@@ -84,7 +84,9 @@ def _samples(
         yield f"{_LONGEST_WAIT}{labels}", longest_wait(pool)
     for row in stats:
         labels = _labels(row, "database")
-        yield from ((f"stats_{name}{labels}", float(row[column]) * unit) for column, (name, unit) in _STATS.items())
+        for column, (name, unit) in _STATS.items():
+            # Newer versions of the exporter have the longer prefix, and dashboards exist for both.
+            yield from ((f"{prefix}_{name}{labels}", float(row[column]) * unit) for prefix in ("stats", "stats_totals"))
     for row in databases:
         labels = _labels(row, "name", "host", "port", "database", "force_user", "pool_mode")
         yield from ((f"databases_{column}{labels}", float(row[column])) for column in _DATABASES)

@@ -15,6 +15,9 @@ from api.scripts import ROOT
 from chart.conftest import CHART, Helm
 from chart.values import CONSOLE, EVERYTHING_OF_CONSOLE, VARIANTS, WATCHED, configuration, one_of, version
 from desired.schemas import schema_errors
+import re
+from pgherd.desired.poolers.container import OWN_POD, PLACES
+from pgherd_pooler.metrics import AFTER_GATE
 from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.crd import crds
 from pgherd.kube.election import lease_name
@@ -217,7 +220,12 @@ def test_pod_monitors_select_members_and_poolers(helm: Helm) -> None:
     )
     assert members["spec"]["selector"]["matchLabels"] == labels
     assert poolers["spec"]["selector"]["matchLabels"] == {"application": "db-connection-pooler", "tier": "data"}
-    assert members["spec"]["podMetricsEndpoints"][0]["relabelings"][-1]["replacement"] == "${1}:8080"
+    keep, *replacements = members["spec"]["podMetricsEndpoints"][0]["relabelings"]
+    scraped = {rule["regex"].removeprefix("(.+):"): rule["replacement"].removeprefix("${1}:") for rule in replacements}
+    assert scraped == {"5432": "8080"} | {str(one.port): str(one.gate + AFTER_GATE) for one in PLACES.values()}
+    for container, port in (("postgres", 5432), *((one.container, one.port) for one in (OWN_POD, *PLACES.values()))):
+        assert re.fullmatch(keep["regex"], f"{container};{port}")
+    assert not re.fullmatch(keep["regex"], "postgres;8008")
 
 
 def test_the_crds_are_the_models() -> None:

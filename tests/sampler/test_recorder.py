@@ -104,5 +104,8 @@ def test_statements_plans_changes_and_metrics(major: int) -> None:
         assert (values["pg_settings_work_mem_bytes"], values["pg_settings_statement_timeout_seconds"]) == (65536, 0)
         assert values["pg_database_size_bytes"] > 2**20
         assert {"pg_stat_database_xact_commit", "pg_stat_bgwriter_checkpoints_req_total", "pg_locks_count"} <= {*values}
+        assert values["pg_wal_size_bytes"] == values["pg_wal_segments"] * 2**24
+        assert values["pg_stat_bgwriter_stats_reset_total"] > 0
+        assert (values["pg_database_connection_limit"], values["pg_replication_lag"]) == (-1, 0)
         assert 'a "b"\\\nc' in {sample.labels.get("datname") for sample in samples}
         assert len({(sample.name, json.dumps(sample.labels)) for sample in samples}) == len(samples)

@@ -20,9 +20,13 @@ spec:
   podMetricsEndpoints:
   - path: /metrics
     interval: {{ $.Values.podMonitors.interval }}
-    # Naming the port would restart every pod. So this takes the target of port 5432, and scrapes 8080 instead.
+    # Naming the metrics port would restart every pod. So this takes the target of the clients' port, and changes it.
     relabelings:
-    - {action: keep, sourceLabels: [__meta_kubernetes_pod_container_port_number], regex: "5432"}
-    - {action: replace, sourceLabels: [__address__], regex: "(.+):5432", replacement: "${1}:8080", targetLabel: __address__}
+    - action: keep
+      sourceLabels: [__meta_kubernetes_pod_container_name, __meta_kubernetes_pod_container_port_number]
+      regex: "(postgres|connection-pooler);5432|connection-pooler;6432|connection-pooler-repl;6433"
+    {{- range $clients, $metrics := dict "5432" "8080" "6432" "8011" "6433" "8012" }}
+    - {action: replace, sourceLabels: [__address__], regex: "(.+):{{ $clients }}", replacement: "${1}:{{ $metrics }}", targetLabel: __address__}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -21,6 +21,17 @@ STALE = 30.0
 SIZES = """
 SELECT json_object_agg(datname, coalesce(pg_database_size(oid), 0)) FROM pg_database WHERE datallowconn
 """
+WAL_FILES = """
+SELECT json_build_object('segments', count(*), 'size_bytes', sum(size))
+FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+"""
+_RESET = "jsonb_build_object('stats_reset', coalesce(extract(epoch FROM stats_reset), 0))"
+_ALIASES = {
+    "pg_replication_lag_seconds": ("pg_replication_lag", 1),
+    "pg_replication_slots_active": ("pg_replication_slot_slot_is_active", 1),
+    "pg_stat_database_active_time": ("pg_stat_database_active_time_seconds_total", 0.001),
+}
+"""Metric → its name in other versions of the exporter, and the factor between their units."""
 _STATES = (
     "active",
     "idle",
@@ -47,7 +58,8 @@ def query(major: int) -> str:
     return f"""
     SELECT json_build_object(
         'version', version(), 'short_version', split_part(current_setting('server_version'), ' ', 1),
-        'databases', (SELECT json_agg(d) FROM pg_stat_database AS d WHERE datname IS NOT NULL),
+        'databases', (SELECT json_agg(to_jsonb(d) || {_RESET}) FROM pg_stat_database AS d WHERE datname IS NOT NULL),
+        'limits', (SELECT json_agg(d) FROM (SELECT datname, datconnlimit AS connection_limit FROM pg_database) AS d),
         'conflicts', (SELECT json_agg(c) FROM pg_stat_database_conflicts AS c),
         'activity', (SELECT coalesce(json_agg(a), '[]') FROM (
             SELECT datname, state, count(*), coalesce(max(extract(epoch FROM now() - xact_start)), 0) AS max_tx_duration
@@ -56,15 +68,20 @@ def query(major: int) -> str:
             SELECT datname, lower(mode) AS mode, count(*)
             FROM pg_locks JOIN pg_database AS d ON d.oid = database WHERE pid IS DISTINCT FROM pg_backend_pid()
             GROUP BY 1, 2) AS l),
-        'bgwriter', (SELECT to_jsonb(b) FROM pg_stat_bgwriter AS b) || {_CHECKPOINTER if major >= 17 else "'{}'"},
+        'bgwriter', (SELECT to_jsonb(b) || {_RESET} FROM pg_stat_bgwriter AS b)
+            || {_CHECKPOINTER if major >= 17 else "'{}'"},
         'archiver', (SELECT json_build_object('archived_count', archived_count, 'failed_count', failed_count,
             'last_archive_age', extract(epoch FROM now() - last_archived_time)) FROM pg_stat_archiver),
-        'replication', json_build_object('is_replica', pg_is_in_recovery(), 'lag_seconds',
+        'replication', json_build_object('is_replica', pg_is_in_recovery(),
+            'last_replay_seconds', greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())),
+            'lag_seconds',
             CASE WHEN NOT pg_is_in_recovery() OR pg_last_wal_receive_lsn() = pg_last_wal_replay_lsn() THEN 0
             ELSE greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())) END),
         'senders', (SELECT coalesce(json_agg(r), '[]') FROM (
             SELECT application_name, coalesce(host(client_addr), '') AS client_addr, state,
-                max({_WAL} - replay_lsn) AS pg_wal_lsn_diff FROM pg_stat_replication GROUP BY 1, 2, 3) AS r),
+                max({_WAL} - replay_lsn) AS pg_wal_lsn_diff,
+                {_WAL} - '0/0' AS pg_current_wal_lsn_bytes
+            FROM pg_stat_replication GROUP BY 1, 2, 3) AS r),
         'slots', (SELECT coalesce(json_agg(s), '[]') FROM (
             SELECT slot_name, coalesce(database, '') AS database, active, {_WAL} - restart_lsn AS pg_wal_lsn_diff
             FROM pg_replication_slots) AS s))
@@ -77,6 +94,7 @@ class Statistics(Struct):
     version: str
     short_version: str
     databases: list[Row]
+    limits: list[Row]
     conflicts: list[Row]
     activity: list[Row]
     locks: list[Row]
@@ -96,6 +114,7 @@ class Snapshot:
     statistics: Statistics
     settings: Mapping[str, Setting]
     sizes: Mapping[str, int]
+    wal_files: Row
     statements: Sequence[tuple[Statement, Counters]]
     waits: Mapping[str, float]
 
@@ -104,6 +123,9 @@ def exposition(snapshot: Snapshot | None) -> bytes:
     """Render Prometheus' text format. prometheus_client would add ``_total`` to the exporter's counter names."""
     is_up = snapshot is not None and time.time() - snapshot.at < STALE
     samples: list[Sample] = [("pg_up", {}, is_up), *(_samples(snapshot) if snapshot and is_up else ())]
+    samples += [
+        (alias[0], labels, value * alias[1]) for name, labels, value in samples if (alias := _ALIASES.get(name))
+    ]
     lines = []
     for name, labels, value in sorted(samples, key=lambda sample: sample[0]):
         pairs = ",".join(f'{label}="{_escaped(str(text))}"' for label, text in labels.items())
@@ -122,6 +144,8 @@ def _samples(snapshot: Snapshot) -> Iterator[Sample]:
     yield "pg_postmaster_start_time_seconds", {}, snapshot.started
     yield from _columns("pg_stat_database", read.databases, "datid", "datname")
     yield from _columns("pg_stat_database_conflicts", read.conflicts, "datid", "datname")
+    yield from _columns("pg_database", read.limits, "datname")
+    yield from _columns("pg_wal", [snapshot.wal_files])
     names = [row["datname"] for row in read.databases]
     activity = _complete(read.activity, names, "state", _STATES, {"count": 0, "max_tx_duration": 0})
     yield from _columns("pg_stat_activity", activity, "datname", "state")

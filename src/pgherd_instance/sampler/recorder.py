@@ -51,6 +51,7 @@ class Recorder:
         self._totals: dict[str, float] = {}
         self._settings: dict[str, Setting] = {}
         self._sizes: dict[str, int] = {}
+        self._wal_files: metrics.Row = {}
         self._configured, self._sized = 0.0, -SIZES_INTERVAL
         self._kills = group.memory_kills()
         self.snapshot: metrics.Snapshot | None = None
@@ -115,11 +116,12 @@ class Recorder:
         if time.monotonic() > self._sized + SIZES_INTERVAL:
             self._sized = time.monotonic()
             with contextlib.suppress(Unavailable):
+                self._wal_files = self._server.read(metrics.WAL_FILES, metrics.Row)
                 self._sizes = self._server.read(metrics.SIZES, dict[str, int])
         waits = {wait.value: frame.waiting(wait) for wait in Wait}
         heaviest = list(self._statements.heaviest())
         self.snapshot = metrics.Snapshot(
-            frame.end, server.started, statistics, self._settings, self._sizes, heaviest, waits
+            frame.end, server.started, statistics, self._settings, self._sizes, self._wal_files, heaviest, waits
         )
 
     def _add_changes(self, frame: Frame, server: queries.Server) -> None:

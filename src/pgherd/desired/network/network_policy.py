@@ -22,7 +22,9 @@ from pgherd.desired.poolers.settings import sidecar_poolers
 
 POSTGRESQL = 5432
 _MONITORING = 8080
-"""Port of Spilo's monitoring interface."""
+"""Port of the metrics, and of Spilo's monitoring interface."""
+_METRICS_AFTER_GATE = 2
+"""A pooler that runs as a sidecar serves its metrics this many ports above its gate."""
 _ANY = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "Exists"}]}
 _APPLICATION, _POOLER = "application", "db-connection-pooler"
 
@@ -37,6 +39,7 @@ def desired_network_policy(ctx: Context) -> Manifest:
     """Return the policy for database pods and poolers."""
     own = {"podSelector": {"matchLabels": {ctx.config.kubernetes.cluster_name_label: ctx.name}}}
     postgresql = [POSTGRESQL, *(PLACES[role].port for role in sidecar_poolers(ctx))]
+    metrics = [_MONITORING, *(PLACES[role].gate + _METRICS_AFTER_GATE for role in sidecar_poolers(ctx))]
     clients = _peers(ctx.config.kubernetes.network_policy_clients)
     labels = dict(ctx.config.kubernetes.cluster_labels)
     others = [{"namespaceSelector": _ANY, "podSelector": {"matchLabels": labels}}] if labels else []
@@ -50,7 +53,7 @@ def desired_network_policy(ctx: Context) -> Manifest:
             "ingress": [
                 {"from": [own, *operators(ctx)]},
                 present({"from": [*clients, *others] if clients else [], "ports": _ports(postgresql)}),
-                {"ports": [*_ports([_MONITORING]), *_declared(ctx)]},
+                {"ports": [*_ports(metrics), *_declared(ctx)]},
             ],
         },
     }
