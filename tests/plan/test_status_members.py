@@ -239,3 +239,11 @@ def test_a_promoted_server_that_refuses_writes_is_no_primary() -> None:
         "False NoPrimary: acid-demo-0 was promoted, but its server is still in recovery and refuses writes"
     )
     assert seen["Degraded"].startswith("True MembersUnhealthy: acid-demo-0 is not healthy")
+
+
+def test_a_container_that_was_killed_for_its_memory_is_reported_for_three_minutes() -> None:
+    assert conditions(LEADER, REPLICA.but(killed="2026-03-02T11:57:01Z"))["Responsive"] == (
+        "False OutOfMemory: acid-demo-1 ran out of memory at 2026-03-02T11:57:01Z (OOMKilled). "
+        "For the fix, run pgherd slow acid-demo"
+    )
+    assert "Responsive" not in conditions(LEADER, REPLICA.but(killed="2026-03-02T11:57:00Z"))

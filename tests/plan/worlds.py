@@ -65,6 +65,7 @@ class One:
     * ``images``: containers that run another image than the template's.
     * ``message``: the kubelet's message about a crashing container.
     * ``ended``: why the previous container exited.
+    * ``killed``: when the previous container was killed for its memory.
     * ``started``, ``postmaster``: the start times of the pod and of PostgreSQL.
     * ``version``: the server's major version, by default that of the pods.
     * ``position``: the WAL position.
@@ -87,6 +88,7 @@ class One:
     annotations: Mapping[str, str] = field(default_factory=dict)
     message: str = "back-off"
     ended: str = ""
+    killed: str = ""
     started: str = "2026-03-02T11:00:00Z"
     postmaster: str = "2026-03-02 11:00:07+00:00"
     version: str = ""
@@ -327,6 +329,8 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
     status: dict[str, Any] = {"name": "postgres", "ready": True, "state": container}
     if member.ended:
         status["lastState"] = {"terminated": {"exitCode": 1, "message": member.ended}}
+    if member.killed:
+        status["lastState"] = {"terminated": {"exitCode": 137, "reason": "OOMKilled", "finishedAt": member.killed}}
     statuses = [] if member.pod == "starting" else [status]
     ready = "True" if member.pod in ("running", "terminating") and member.role else "False"
     return {

@@ -54,7 +54,7 @@ class ConditionType(StrEnum):
     DISK_SPACE = "DiskSpace"
     """The members have enough disk space. Present only if the members report their disk usage."""
     RESPONSIVE = "Responsive"
-    """Sessions wait no more than usual. Present only if the members sample their load."""
+    """Sessions wait no more than usual. Present only if the members sample their load, or one ran out of memory."""
     ARCHIVING = "Archiving"
     """Write-ahead log reaches the archive."""
     BACKED_UP = "BackedUp"
@@ -99,6 +99,7 @@ class Reason(StrEnum):
     READ_ONLY = "ReadOnly"
     AS_USUAL = "AsUsual"
     SLOW = "Slow"
+    OUT_OF_MEMORY = "OutOfMemory"
     ARCHIVED = "Archived"
     NOT_ARCHIVED = "NotArchived"
     RESTORABLE = "Restorable"
@@ -179,6 +180,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
     ConditionType.RESPONSIVE: {
         Reason.AS_USUAL: "no member reports an incident",
         Reason.SLOW: "sessions are held up; the message names the member and the cause",
+        Reason.OUT_OF_MEMORY: "a member's container was killed for its memory in the last three minutes",
     },
     ConditionType.ARCHIVING: {
         Reason.ARCHIVED: "the primary's WAL reaches the archive",

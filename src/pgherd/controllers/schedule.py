@@ -16,6 +16,7 @@ from pgherd.api.operation import Phase
 from pgherd.controllers.report import is_transient
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
+from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
 from pgherd.planning.passes import PlannedPass
@@ -76,11 +77,11 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
 
 
 def _time_left(planned: PlannedPass) -> float | None:
-    """Return the seconds until a temporary clone expires, or None if no expiry lies ahead."""
-    resource = planned.observed.resource
+    """Return the seconds until a temporary clone or the report of a killed container expires, if that lies ahead."""
+    resource, now = planned.observed.resource, datetime.now(UTC)
     until = expiry_of(resource.metadata.annotations) if resource is not None else None
-    left = (until - datetime.now(UTC)).total_seconds() if until is not None else 0.0
-    return left + SOON if left > 0 else None
+    ends = (until, *(at + REPORTED_FOR for at in memory_kills(planned.observed.pods).values()))
+    return min(((end - now).total_seconds() + SOON for end in ends if end is not None and end > now), default=None)
 
 
 def _operation_waits(planned: PlannedPass) -> bool:

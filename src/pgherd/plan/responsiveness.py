@@ -1,20 +1,26 @@
-"""Derives the Responsive condition from the incidents that the members report."""
+"""Derives the Responsive condition from the incidents that the members report, and from killed containers."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import datetime
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.observed import Observed
 from pgherd.facts.slowness import slowness
 from pgherd.plan.plan import DerivedCondition
 
 
-def responsiveness_conditions(observed: Observed) -> Sequence[DerivedCondition]:
-    """Return the Responsive condition; none if no member has a sampler.
+def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[DerivedCondition]:
+    """Return the Responsive condition; none if no member has a sampler or was killed.
 
     The message has no figures, so it changes only when the cause does.
     """
+    if kills := recent_memory_kills(observed.pods, now):
+        killed = "; ".join(f"{name} ran out of memory at {at:%Y-%m-%dT%H:%M:%SZ}" for name, at in kills.items())
+        message = f"{killed} (OOMKilled). For the fix, run pgherd slow {observed.key.name}"
+        return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.OUT_OF_MEMORY, message),)
     reports = {instance.name: report for instance in observed.instances if (report := slowness(instance.member))}
     if not reports:
         return ()

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any
 
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
@@ -98,7 +99,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         validity,
         _paused(facts),
         *disk_space_conditions(facts.observed),
-        *responsiveness_conditions(facts.observed),
+        *responsiveness_conditions(facts.observed, datetime.fromisoformat(now)),
         *archive_conditions(facts.observed, facts.previous),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),

@@ -11,7 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any
 
 from pgherd.controllers.counters import Found, LastPass
@@ -22,6 +22,7 @@ from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import RunningPooler, running_poolers
@@ -61,6 +62,8 @@ class Reading:
     standing: LastPass | None = None
     found: Found = field(default_factory=Found)
     pauses: Mapping[Origin, float] = field(default_factory=dict)
+    killed: int = 0
+    """Members whose container was recently killed for its memory."""
 
     @property
     def summary(self) -> str:
@@ -93,7 +96,7 @@ class Reading:
     @property
     def held_up(self) -> Mapping[str, int]:
         """Sessions that are held up, by the cause of each member's incident. ``None`` is 0 while a sampler reports."""
-        sessions = Counter[str]()
+        sessions = Counter({"OutOfMemory": self.killed} if self.killed else {})
         for report in filter(None, map(slowness, self.patroni.members)):
             sessions.update({"None": 0, report.cause or "None": report.sessions})
         return sessions
@@ -153,6 +156,7 @@ def _read_cluster(controller: Controller, resource: PostgresqlResource) -> Readi
         standing=counters.last_passes.get(key),
         found=counters.found.get(key, Found()),
         pauses=dict.fromkeys(PLANNED, 0.0) | controller.historian.pauses.seconds.get(key, {}),
+        killed=len(recent_memory_kills(members, datetime.now(UTC))),
     )
 
 
