@@ -17,6 +17,8 @@ from pgdiagnosis.plans import Plan
 from pgdiagnosis.sessions import Session
 
 KEPT_STATEMENTS = 30
+SPARE_CONNECTIONS = 5
+"""Free connections that an examination leaves to clients."""
 
 
 class Work(Struct, omit_defaults=True):
@@ -126,10 +128,15 @@ class State(Struct):
     cpu_limit: float = 0
     memory_limit: int = 0
     work_mem: int = 0
+    major: int = 0
 
     @property
     def connected(self) -> int:
         return sum(group.count for group in self.connections)
+
+    @property
+    def has_spare_connections(self) -> bool:
+        return self.connected + SPARE_CONNECTIONS <= self.connection_limit
 
 
 class Frame(Struct, omit_defaults=True):

@@ -44,6 +44,7 @@ SELECT coalesce(json_agg(s ORDER BY state_age DESC), '[]') FROM (
 SERVER = f"""
 SELECT json_build_object(
     'primary', NOT pg_is_in_recovery(),
+    'major', current_setting('server_version_num')::int / 10000,
     'started', extract(epoch FROM pg_postmaster_start_time()),
     'configured', extract(epoch FROM pg_conf_load_time()),
     'connection_limit', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
@@ -73,6 +74,7 @@ class Server(Struct):
     """The result of :data:`SERVER`. ``clients`` are (PID, application, state). ``writes`` and ``wal`` are counters."""
 
     primary: bool
+    major: int
     started: float
     configured: float
     connection_limit: int
@@ -95,6 +97,7 @@ class Server(Struct):
             pool=self._pool(),
             locks=locks,
             work_mem=self.work_mem,
+            major=self.major,
         )
 
     def _connections(self) -> tuple[Connections, ...]:

@@ -15,12 +15,11 @@ from api.scripts import ROOT
 from chart.conftest import CHART, Helm
 from chart.values import CONSOLE, EVERYTHING_OF_CONSOLE, VARIANTS, WATCHED, configuration, one_of, version
 from desired.schemas import schema_errors
-import re
-from pgherd.desired.poolers.container import OWN_POD, PLACES
-from pgherd_pooler.metrics import AFTER_GATE
 from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.crd import crds
+from pgherd.desired.poolers.container import OWN_POD, PLACES
 from pgherd.kube.election import lease_name
+from pgherd_pooler.metrics import AFTER_GATE
 from rights import granted
 
 CLUSTER_WIDE = {"ClusterRole", "ClusterRoleBinding", "PriorityClass", "ValidatingWebhookConfiguration"}

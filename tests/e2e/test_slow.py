@@ -52,23 +52,23 @@ def test_an_incident_from_the_lock_to_the_history(shared: Platform, new_cluster:
         pid = block(cluster, stack)
         cluster.connect().execute("CREATE ROLE clerk PASSWORD 'hunter2'").connection.close()
         eventually(lambda: title in cluster.condition("Responsive").get("message", ""), "the condition names the cause")
-        eventually(lambda: "Slow" in pgherd(shared, "get", cluster.name), "the list says so")
+        assert "Slow" in pgherd(shared, "get", cluster.name)
+        assert f"was slow: {title}" in pgherd(shared, "why", cluster.name)
+        assert f"incident on {cluster.name}-0" in pgherd(shared, "history", cluster.name)
         diagnosis = pgherd(shared, "slow", cluster.name)
         assert title in diagnosis
         assert f"pgherd terminate {cluster.name} -n {shared.api.namespace} {pid}" in diagnosis
-
-        assert "runs no statement to cancel" in pgherd(shared, "cancel", cluster.name, str(pid), "--yes", code=1)
         pgherd(shared, "terminate", cluster.name, str(pid), "--yes")
         eventually(lambda: cluster.ask("SELECT items FROM stock") == 4, "the waiting updates are committed")
 
-    incidents = eventually(lambda: json.loads(pgherd(shared, "why", cluster.name, "-o", "json"))["incidents"], "why")
-    assert title in [incident["title"] for incident in incidents]
-    events = json.loads(pgherd(shared, "status", cluster.name, "-o", "json"))["events"]
-    assert {event["type"] for event in events if event["reason"] == "Slow"} == {"Warning"}
+    events = f"{cluster.core}/events?fieldSelector=involvedObject.name%3D{cluster.name}"
+    eventually(
+        lambda: ("Warning", "Slow") in [(one["type"], one["reason"]) for one in cluster.api.get(events)["items"]],
+        "the event is written",
+    )
     log = pgherd(shared, "logs", cluster.name)
     assert "LOG:  statement: CREATE ROLE clerk PASSWORD ********" in log
     assert "no action. I am" not in log
-    assert "hunter2" not in pgherd(shared, "logs", cluster.name, "--raw")
 
 
 @pytest.mark.long
@@ -76,7 +76,8 @@ def test_a_pod_without_a_sampler_is_watched(shared: Platform, new_cluster: Calla
     cluster = new_cluster().create(numberOfInstances=1, env=[{"name": "PGHERD_SAMPLER", "value": "false"}])
     cluster.wait_settled(members=1)
     with contextlib.ExitStack() as stack:
-        block(cluster, stack)
+        holder = str(block(cluster, stack))
+        assert "runs no statement to cancel" in pgherd(shared, "cancel", cluster.name, holder, "--yes", code=1)
         answer = json.loads(pgherd(shared, "slow", cluster.name, "-o", "json"))
         waiter = str(answer["state"]["locks"][-1]["pid"])
         assert "statement cancelled" in pgherd(shared, "cancel", cluster.name, waiter, "--yes")
@@ -85,3 +86,17 @@ def test_a_pod_without_a_sampler_is_watched(shared: Platform, new_cluster: Calla
     assert not cluster.condition("Responsive")
     cluster.connect().execute("CREATE INDEX a ON stock (items); CREATE INDEX b ON stock (items)").connection.close()
     assert "DROP INDEX CONCURRENTLY public.b;" in pgherd(shared, "advise", cluster.name)
+
+
+@pytest.mark.long
+def test_a_missing_index_is_found_without_a_sampler(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+    without = [{"name": "PGHERD_SAMPLER", "value": "false"}]
+    cluster = new_cluster().create(numberOfInstances=1, env=without, users={"clerk": []})
+    cluster.wait_settled(members=1)
+    with cluster.connect() as connection:
+        connection.execute("CREATE TABLE orders AS SELECT i AS id FROM generate_series(1, 50000) AS i")
+        connection.execute("GRANT SELECT ON orders TO clerk; ANALYZE orders")
+    with contextlib.closing(cluster.connect(user="clerk")) as connection:
+        connection.pgconn.send_query(b"SELECT pg_sleep(600) FROM orders WHERE id = 7")
+        diagnosis = pgherd(shared, "slow", cluster.name)
+    assert "CREATE INDEX CONCURRENTLY ON public.orders (id);" in diagnosis

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import re
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -56,6 +57,20 @@ def test_the_image_has_all_versions_that_are_maintained() -> None:
     recipe = (ROOT / "images/postgres/Containerfile").read_text()
     assert f'ARG MAJORS="{" ".join(maintained)}"' in recipe
     assert list(map(str, MAJORS)) == maintained
+
+
+def test_the_image_has_everything_that_its_programs_import() -> None:
+    recipe = (ROOT / "images/postgres/Containerfile").read_text()
+    copied = set(re.findall(r"^COPY src/(\w+) /opt/pgherd/lib/", recipe, re.MULTILINE))
+    installed = set(re.findall(r"^([\w-]+)==", (ROOT / "images/postgres/requirements.txt").read_text(), re.MULTILINE))
+    sources = (file.read_text() for package in copied for file in (ROOT / "src" / package).rglob("*.py"))
+    statement = re.compile(r"^\s*(?:import (\w+)[\w.]*(?: as \w+)?$|from (\w+)\S* import )", re.MULTILINE)
+    imported = {"".join(found) for text in sources for found in statement.findall(text)}
+    distributions = {"yaml": "pyyaml", "nacl": "pynacl", "backports": "backports-zstd"}
+    # Python 3.14 has `compression`, for which older versions import the backport.
+    foreign = imported - copied - sys.stdlib_module_names - {"compression"}
+    assert {"psycopg", "msgspec"} <= foreign
+    assert {distributions.get(name, name.replace("_", "-")) for name in foreign} <= installed
 
 
 def test_sources_are_of_the_list_and_for_majors_that_there_are(recipe: Recipe) -> None:

@@ -6,6 +6,7 @@ A plant is a generator: it prepares the usual load, yields while the sampler lea
 from __future__ import annotations
 
 import os
+import re
 import signal
 import sys
 from collections.abc import Callable, Iterator
@@ -34,6 +35,8 @@ SCHEMA = (
 LOOKUP = "SELECT * FROM orders WHERE customer_id = :n"
 RENAME = "UPDATE customers SET name = 'n' WHERE id = :n"
 COMPUTE = "SELECT sum(i) FROM generate_series(1, 5000) AS i"
+ENDLESS_ARRAY = "SELECT array_agg(text) FROM (SELECT repeat('x', 10000 + generate_series(1, 50000) % 2) AS text) AS t"
+"""Takes 500 MB as quickly as PostgreSQL can."""
 CGROUPS = Path("/sys/fs/cgroup")
 
 
@@ -51,8 +54,12 @@ def paced(shop: Shop, application: str, script: str, per_second: int = 30) -> No
 
 
 def control_group(shop: Shop, controller: str) -> Path:
-    """Move the server into a new cgroup of version 1, which the sampler sees as its container's."""
-    group = CGROUPS / controller / shop.folder.name
+    """Move the server into a new cgroup of version 1, which the sampler sees as its container's.
+
+    It lies below the cgroup of the tests, whose limits therefore still apply.
+    """
+    own = re.search(rf"[:,]{controller}(?:,\w+)*:/(.*)", Path("/proc/self/cgroup").read_text())
+    group = CGROUPS / controller / (own[1] if own else "") / shop.folder.name
     try:
         group.mkdir()
     except OSError as error:
@@ -109,7 +116,8 @@ def plan_changed_by_analyze(shop: Shop) -> Iterator[None]:
     yield
     # A sample that met only one value would give the same statistics.
     shop.sql("ALTER TABLE orders ALTER customer_id SET (n_distinct = 1), ALTER customer_id SET STATISTICS 1")
-    shop.sql("ANALYZE orders")
+    # A value that the sample meets twice would become a common one, and limit the estimate of all others.
+    wait(lambda: "Seq Scan" in shop.sql("ANALYZE orders", f"EXPLAIN {LOOKUP.replace(':n', '1')}"))
 
 
 @plants(Kind.TEMPORARY_FILES)
@@ -253,11 +261,15 @@ def stalled_standby(shop: Shop) -> Iterator[None]:
 
 @plants(Kind.OUT_OF_MEMORY)
 def killed_for_memory(shop: Shop) -> Iterator[None]:
+    limit_memory(shop)
     yield
-    # The test sends the kernel's signal and writes its counter, instead of exhausting real memory.
-    pid = shop.begin("reports", "SELECT pg_sleep(600)")
-    shop.recorder.sample()
-    shop.group.root.mkdir()
-    (shop.group.root / "memory.max").write_text(str(2**29))
-    (shop.group.root / "memory.events").write_text("oom 1\noom_kill 1\n")
-    os.kill(pid, signal.SIGKILL)
+    connection = shop.connect("reports")
+    connection.pgconn.send_query(f"SELECT pg_sleep(2); {ENDLESS_ARRAY}".encode())
+
+
+def limit_memory(shop: Shop) -> Path:
+    """Let the kernel enforce a limit on the server."""
+    group = control_group(shop, "memory")
+    (group / "memory.limit_in_bytes").write_text(str(2**28))
+    (group / "memory.swappiness").write_text("0")
+    return group

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import subprocess
+
+import msgspec
 import pytest
 
-from pgdiagnosis.plans import Plan
+from pgdiagnosis import planning
+from pgdiagnosis.plans import Plan, outline
 from pgherd_instance.sampler.examination import TIMED_OUT, Subject, examine
 from sampler.shops import Shop, wait
 
@@ -31,6 +35,13 @@ def test_nothing_is_executed_or_run_as_a_superuser(shop: Shop) -> None:
     assert plan(shop, "SELECT FROM orders WHERE is_superuser()").outline == ("Result",)
     assert plan(shop, "SELECT FROM orders WHERE NOT is_superuser()").outline == ("Seq Scan on orders",)
     assert plan(shop, "SELECT is_superuser()", "postgres").problem, "the owner can write to this schema"
+
+    assert not planning.psql_script("SELECT 1; DELETE FROM orders")
+    psql = [shop.programs / "psql", "-XAtq", "-U", "shop", f"host={shop.folder} port={shop.port} dbname=shop"]
+    for text in ("DELETE FROM orders WHERE note = $1;", "DELETE FROM orders WHERE note <> '\\q :x' -- comment"):
+        done = subprocess.run(psql, input=planning.psql_script(text).encode(), capture_output=True, check=True)
+        assert outline(msgspec.json.decode(done.stdout)[0]["Plan"], 0).outline[-1] == "Seq Scan on orders"
+    assert shop.sql("SELECT count(*) FROM orders") == 1
 
     shop.connect().execute("BEGIN; LOCK orders")
     assert attempt(shop, "SELECT FROM orders").problem == TIMED_OUT

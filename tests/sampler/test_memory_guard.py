@@ -1,12 +1,17 @@
-"""The memory guard with real sessions. The test writes the cgroup's counters instead of exhausting real memory."""
+"""The memory guard with real sessions. A limit that the kernel enforces needs root and cgroups version 1."""
 
 from __future__ import annotations
 
+import threading
 from pathlib import Path
+
+import psycopg
+import pytest
 
 from pgdiagnosis.causes import Kind
 from pgherd_instance.sampler.host import ControlGroup
 from pgherd_instance.sampler.memory_guard import MemoryGuard
+from sampler.plants import ENDLESS_ARRAY, limit_memory
 from sampler.shops import Shop, wait
 
 LIMIT = 200 * 2**20
@@ -35,6 +40,27 @@ def test_only_the_largest_session_ends_and_only_at_the_limit(shop: Shop) -> None
     wait(lambda: shop.sql(sessions) == [small])
     cause = shop.frame().causes[0]
     assert (cause.cause, cause.title) == (Kind.OUT_OF_MEMORY, "a statement of reports exceeded the memory limit")
+
+
+@pytest.mark.long
+def test_the_guard_is_quicker_than_the_kernel(shop: Shop) -> None:
+    """The session was never sampled, because it fills the memory within a second."""
+
+    def watch() -> None:
+        while not done.wait(guard.check()):
+            pass
+
+    limit_memory(shop)
+    bystander, ended, done = shop.connect("webshop"), [], threading.Event()
+    guard = MemoryGuard(shop.data, shop.group, lambda: (), ended.append)
+    thread = threading.Thread(target=watch)
+    thread.start()
+    shop.stack.callback(lambda: (done.set(), thread.join()))
+    with pytest.raises(psycopg.errors.AdminShutdown):
+        shop.sql(ENDLESS_ARRAY)
+    assert wait(lambda: ended)[0].by == "shop"
+    assert shop.group.memory_kills() == 0
+    assert bystander.execute("SELECT note FROM orders").fetchall() == [("first",)]
 
 
 def test_both_versions_of_cgroups_are_read(tmp_path: Path) -> None:

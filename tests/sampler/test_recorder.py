@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 
+import psycopg
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -44,6 +45,20 @@ def test_lock_waits_are_charged_to_the_session_that_must_give_way(shop: Shop) ->
     assert "card" not in stored
 
 
+def test_texts_can_be_withheld(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PGHERD_STATEMENT_TEXTS", "false")
+    shop.sql("SET log_min_duration_statement = 0", "SELECT note FROM orders", user="postgres")
+    with pytest.raises(psycopg.errors.DivisionByZero):
+        shop.sql("SELECT id / 0 FROM orders")
+    shop.connect("psql").execute("BEGIN; UPDATE orders SET note = ''")
+    shop.begin("webshop", "UPDATE orders SET note = ''", until=WAITING)
+    frame = shop.frame_with(lambda frame: frame.causes and b"by zero" in shop.output.getvalue())
+    assert frame.causes[0].cause == Kind.IDLE_TRANSACTION
+    assert frame.causes[0].evidence[0].startswith("waiting: (")
+    assert b"ms  statement: (text withheld)" in shop.output.getvalue()
+    assert b"orders" not in shop.output.getvalue() + (shop.store.recent / "recent.jsonl").read_bytes()
+
+
 def test_a_full_server_is_still_sampled_and_keeps_its_last_connection(shop: Shop) -> None:
     shop.connect_sampler()
     exhaust_connections(shop)
@@ -61,7 +76,7 @@ def test_a_full_server_is_still_sampled_and_keeps_its_last_connection(shop: Shop
 
 def test_it_delays_neither_a_drop_nor_a_smart_shutdown_and_notices_the_restart(shop: Shop) -> None:
     shop.connect_sampler()
-    assert shop.sql(SAMPLERS) == 1
+    wait(lambda: shop.sql(SAMPLERS) == 1)
     assert shop.sql(f"{SAMPLERS} AND (backend_xmin IS NOT NULL OR datname <> 'postgres')", user="postgres") == 0
     shop.sql("DROP DATABASE shop", user="postgres", dbname="postgres")
 

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
 import json
 import os
 import time
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from diagnosis.frames import LOCKED, quiet
-from pgherd_instance.sampler import files, slow
+from pgherd_instance.sampler import files, inheritance, slow
 from pgherd_instance.sampler.history import History
-from pgherd_instance.sampler.store import DAY, HOUR, MOST_BYTES, Store
+from pgherd_instance.sampler.store import CLUSTER_BYTES, DAY, HOUR, Store
+from sampler.shops import Shop, wait
 
 NOON = 20_000 * DAY + 12 * HOUR
 
@@ -66,6 +69,28 @@ def test_old_files_and_those_beyond_the_budget_are_deleted(store: Store) -> None
         store.write_lasting(quiet(NOON - days * DAY))
     store.tidy(NOON)
     assert sorted({file.name[:10] for file in store.lasting.iterdir()}) == ["2024-09-14", "2024-10-03"]
-    (store.lasting / "2024-09-20T00.summary.gz").write_bytes(bytes(MOST_BYTES))
+    (store.lasting / "2024-09-20T00.summary.gz").write_bytes(os.urandom(CLUSTER_BYTES // 90))
+    store.tidy(NOON)
+    assert (store.lasting / "2024-09-20T00.summary.gz").exists()
+    files.write_cluster(store.recent, files.Cluster(members=90))
     store.tidy(NOON)
     assert {file.name[:10] for file in store.lasting.iterdir()} == {"2024-10-03"}
+
+
+def test_a_promoted_replica_knows_the_usual_load_of_the_primary(store: Store, shop: Shop) -> None:
+    record(shop.store, NOON - 120, NOON + 120)
+    shop.store.lasting.chmod(0o755)  # In a pod, the sampler and the server have the same user.
+    leader = {"host": "127.0.0.1", "port": str(shop.port)}
+    files.write_cluster(store.recent, files.Cluster(2, leader))
+    assert History(store, NOON + 600).usual(quiet(NOON + 600)) is None
+    login = {"user": "postgres", "dbname": "postgres"}
+
+    def copied() -> bool:
+        with contextlib.suppress(psycopg.OperationalError):  # a timeout on a busy machine
+            inheritance.copy(store, login, NOON + 600)
+        return not store.missing_summaries(NOON + 600)
+
+    wait(copied)
+    assert History(store, NOON + 600).usual(quiet(NOON + 600)).load == 0.2
+    assert len(store.same_hours(NOON - 1 + DAY)) == 1
+    assert History(store, NOON + 3 * HOUR).usual(quiet(NOON + 3 * HOUR)) is None

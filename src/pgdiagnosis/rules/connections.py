@@ -27,6 +27,8 @@ def exhausted(seen: Comparison) -> Cause | None:
     application = largest.application or "an unnamed client"
     timeout = "idle_session_timeout" if largest.state == "idle" else "idle_in_transaction_session_timeout"
     end_idle = set_field(f"postgresql.parameters.{timeout}=10min", "ends such sessions in the future")
+    # PostgreSQL 14 introduced idle_session_timeout.
+    has_timeout = largest.state.startswith("idle in") or (largest.state == "idle" and state.major >= 14)
     return Cause(
         Kind.NO_CONNECTIONS,
         f"no connections are left; {application} has the most",
@@ -34,7 +36,7 @@ def exhausted(seen: Comparison) -> Cause | None:
         f"{largest.count} by {largest.state} sessions of {application}.",
         max(1.0, seen.now.per_second(refused)),
         evidence=(f"{counted(refused, 'connection')} refused in {duration(seen.now.seconds)}",) if refused else (),
-        fixes=(_USE_POOLER, *([end_idle] if largest.state.startswith("idle") else [])),
+        fixes=(_USE_POOLER, *([end_idle] if has_timeout else [])),
         objects=("max_connections",),
         follows=largest.state == "active",
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pgdiagnosis.causes import Cause, Change, Fix, Kind, set_field
+from pgdiagnosis.frames import State
 from pgdiagnosis.rules.comparison import Comparison
 from pgdiagnosis.sessions import Session
 from pgdiagnosis.units import size
@@ -27,14 +28,20 @@ def cause(seen: Comparison) -> Cause | None:
     event = next((change for change in reversed(seen.changes) if change.label == LABEL), None)
     if event is None or seen.now.end - event.at > REPORTED_FOR:
         return None
-    state = seen.now.state
+    return explained(f"a statement of {event.by} exceeded the memory limit", f"{event.what}.", seen.now.state)
+
+
+def explained(title: str, sentence: str, state: State) -> Cause:
+    """Add the evidence and the fixes. Without a limit, the node has run out of memory."""
+    limit = f"the limit is {size(state.memory_limit)}" if state.memory_limit else "no memory limit is known"
     larger = set_field(f"resources.limits.memory={2 * state.memory_limit >> 20}Mi", "needs a rolling update")
+    smaller = Fix("", "lower work_mem; each sort and hash may use that much")
     return Cause(
         Kind.OUT_OF_MEMORY,
-        f"a statement of {event.by} exceeded the memory limit",
-        f"{event.what}.",
+        title,
+        sentence,
         1.0,
-        evidence=(f"the limit is {size(state.memory_limit)}, and work_mem is {size(state.work_mem)}",),
-        fixes=(Fix("", "lower work_mem for this role; each sort and hash may use that much"), larger),
+        evidence=(f"{limit}, and work_mem is {size(state.work_mem)}",) if state.work_mem else (),
+        fixes=(smaller, larger) if state.memory_limit else (smaller,),
         objects=("work_mem", "limits.memory"),
     )

@@ -56,7 +56,7 @@ class Suspect:
     def cause(self, kind: Kind, title: str, detail: str, *fixes: Fix) -> Cause:
         """Build a cause whose sentence starts with the statement's duration, and whose evidence is its plans."""
         usually = "" if self.is_new else f" instead of {duration(self.before.mean)}"
-        subject = f"A {'new ' if self.is_new else ''}statement of {self.work.client}"
+        subject = f"A {'new ' if self.is_new and self.seen.usual.samples else ''}statement of {self.work.client}"
         sentence = f"{subject} takes {duration(self.work.mean)}{usually}{detail and ': '}{detail}."
         evidence = [f"plan: {self.plan}"] if self.plan.outline else []
         if self.plan.problem:

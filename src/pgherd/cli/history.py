@@ -41,21 +41,18 @@ class HistoryOptions:
 
 
 async def show(invocation: Invocation, name: str, options: HistoryOptions) -> None:
-    """Print one line for each change, the newest last."""
+    """Print one line for each change and incident, the newest last. Programs get only the changes."""
     async with invocation.reading() as session:
         entries = await _entries(session, name)
     entries = entries[-options.most :] if options.most else entries
     if options.form.for_programs:
         output.data(msgspec.to_builtins(entries), options.form)
         return
-    if not entries:
+    items = in_order(entries, await _incidents(invocation, name))[-options.most :]
+    if not items:
         output.say("no changes recorded")
         return
-    rows = [
-        [_format_time(entry.began), sentences.reason(entry), sentences.summary(entry), _took(entry), _paused(entry)]
-        for entry in entries
-    ]
-    output.table(["WHEN", "WHY", "WHAT", "TOOK", "NO WRITES FOR"], rows)
+    output.table(["WHEN", "WHY", "WHAT", "TOOK", "NO WRITES FOR"], [_row(item) for item in items])
 
 
 async def explain(invocation: Invocation, name: str, at: str, form: Format) -> None:
@@ -64,7 +61,7 @@ async def explain(invocation: Invocation, name: str, at: str, form: Format) -> N
     async with invocation.reading() as session:
         entries = await _entries(session, name)
     chosen = around(entries, timestamp) if timestamp else entries[-LAST:]
-    incidents = await _incidents(invocation, name, timestamp)
+    incidents = _near(await _incidents(invocation, name), timestamp)
     held_back = [] if timestamp else await _held_back(invocation, name)
     if form.for_programs:
         output.data(
@@ -104,23 +101,36 @@ async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
     return await read_history(session.kube, Key(session.namespace, name))
 
 
-async def _incidents(invocation: Invocation, name: str, timestamp: datetime | None) -> list[Incident]:
-    """Return the incidents near that time, or else the latest ones."""
+async def _incidents(invocation: Invocation, name: str) -> list[Incident]:
     from pgherd.client.views.performance import read_incidents
 
     async with invocation.session() as session:
-        incidents = await read_incidents(session, name)
+        return await read_incidents(session, name)
+
+
+def _near(incidents: list[Incident], timestamp: datetime | None) -> list[Incident]:
+    """Return the incidents near that time, or else the latest ones."""
     if timestamp is None:
         return incidents[-LAST:]
     return [one for one in incidents if one.began - NEARBY <= timestamp.timestamp() <= one.until + NEARBY]
 
 
+def _row(item: Entry | Incident) -> list[str | None]:
+    if isinstance(item, Entry):
+        return [_format_time(item.began), sentences.reason(item), sentences.summary(item), _took(item), _paused(item)]
+    took = "in progress" if item.ongoing else f"{item.until - item.began:.0f} s" if item.sessions else None
+    began = _format_time(datetime.fromtimestamp(item.began, UTC))
+    return [began, output.one_line(item.title), f"incident on {item.member}", took, None]
+
+
 def _tell_incident(incident: Incident, name: str) -> None:
     began = datetime.fromtimestamp(incident.began, UTC)
-    output.verbatim(f"{_format_time(began)}  {incident.member} was slow: {incident.title}", style="bold red")
+    subject = f"{incident.member} was slow" if incident.sessions else incident.member
+    output.verbatim(f"{_format_time(began)}  {subject}: {incident.title}", style="bold red")
     lasted = "still in progress" if incident.ongoing else f"it lasted {duration(incident.until - incident.began)}"
     at = f"{datetime.fromtimestamp(incident.middle, UTC).astimezone():%Y-%m-%dT%H:%M:%S}"
-    output.say(f"    up to {counted(incident.sessions, 'session')} held up; {lasted}")
+    if incident.sessions:
+        output.say(f"    up to {counted(incident.sessions, 'session')} held up; {lasted}")
     output.say(f"    for the evidence, run pgherd slow {name} --at {at}")
     output.say()
 

@@ -54,10 +54,16 @@ async def json_values(session: Session, pod: str, user: str, queries: Sequence[s
     settings = (
         "-c search_path=pg_catalog -c statement_timeout=20s -c lock_timeout=1s -c default_transaction_read_only=on"
     )
-    variables = [f"PGOPTIONS={settings}", "PGAPPNAME=pgherd", "PGCLIENTENCODING=UTF8"]
-    argv = ["env", *variables, "psql", "-XAtq0", "-v", "ON_ERROR_STOP=1", "-U", user, "-d", conninfo(database)]
+    return await json_script(session, pod, (user, database), "".join(f"{query};\n" for query in queries), settings)
+
+
+async def json_script(session: Session, pod: str, login: tuple[str, str], script: str, options: str) -> list[bytes]:
+    """Run a psql script that only reads, as (role, database), and return its values. Raises PgherdError."""
+    user, database = login
+    variables = [f"PGOPTIONS={options}", "PGAPPNAME=pgherd", "PGCLIENTENCODING=UTF8"]
+    argv = ["env", *variables, "psql", "-XAtqw0", "-v", "ON_ERROR_STOP=1", "-U", user, "-d", conninfo(database)]
     # Arguments travel in the URL, whose length is limited. The script quits, because old API servers cannot send EOF.
-    script = "".join(f"{query};\n" for query in queries) + "\\q\n"
+    script += "\\q\n"
     command = Command(argv, CONTAINER, stdin=script.encode(), reads=True, keeps_input=True)
     done = await execute(session.kube, PODS.at(session.namespace, pod), command)
     if done.exit_code:

@@ -1,4 +1,4 @@
-"""The sampler's switches and directories, and the tag that it publishes.
+"""The sampler's switches and directories, and the files that it exchanges with Patroni.
 
 Patroni and the supervisor import this module, so it imports little.
 """
@@ -10,12 +10,19 @@ import json
 import os
 import time
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 TAG = "slow"
-TAG_FILE = "tag.json"
+TAG_FILE, CLUSTER_FILE = "tag.json", "cluster.json"
 STALE = 120.0
 """Seconds after which the tag of a dead sampler is withdrawn."""
+
+
+class Cluster(NamedTuple):
+    """Patroni's view. ``leader`` has the libpq keywords ``host`` and ``port``, and is None on the leader itself."""
+
+    members: int = 1
+    leader: dict[str, str] | None = None
 
 
 def is_enabled(feature: str) -> bool:
@@ -51,3 +58,17 @@ def read_tag(directory: Path, *, since: float) -> dict[str, Any]:
         if (directory / TAG_FILE).stat().st_mtime > max(since, time.time() - STALE):
             return dict(json.loads((directory / TAG_FILE).read_bytes()))
     return {"sessions": 0} if time.time() - since < STALE else {}
+
+
+def write_cluster(directory: Path, cluster: Cluster) -> None:
+    """Tell the sampler about the cluster, if that has changed. Never raises."""
+    with contextlib.suppress(OSError):
+        if cluster != read_cluster(directory):
+            replace(directory / CLUSTER_FILE, json.dumps(cluster).encode())
+
+
+def read_cluster(directory: Path) -> Cluster:
+    """Return what Patroni has written last."""
+    with contextlib.suppress(OSError, ValueError, TypeError):
+        return Cluster(*json.loads((directory / CLUSTER_FILE).read_bytes()))
+    return Cluster()

@@ -35,7 +35,6 @@ class History:
         self._changes = deque((change for frame in self._minutes for change in frame.changes), maxlen=100)
         self._usual: tuple[object, Frame | None] = (None, None)
         self._hour: float | None = None
-        self._same_hours: list[Frame] = []
         self._incident: Incident | None = None
         self._failing = False
 
@@ -47,8 +46,8 @@ class History:
         """Return what is usual for this frame. It is computed once a minute, except in the first one."""
         version = (frame.end // 60, frame.state.primary, len(self._pending) if not self._minutes else None)
         if self._usual[0] != version:
-            earlier = settled([*self._minutes, *self._pending], frame.end)
-            self._usual = version, usual(earlier, self._same_hours, primary=frame.state.primary)
+            earlier = [*self._store.inherited(frame.end), *settled([*self._minutes, *self._pending], frame.end)]
+            self._usual = version, usual(earlier, self._store.same_hours(frame.end), primary=frame.state.primary)
         return self._usual[1]
 
     def changes(self, frame: Frame) -> list[Change]:
@@ -79,7 +78,7 @@ class History:
             self._store.write_lasting(minute)
         # Wait until the last minute of the previous hour is written.
         if self._hour is None or (self._hour != frame.end // HOUR and not self._pending):
-            self._hour, self._same_hours = frame.end // HOUR, self._store.same_hours(frame.end)
+            self._hour = frame.end // HOUR
             self._store.tidy(frame.end)
 
     def _finish_minutes(self, frame: Frame) -> list[Frame]:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
 NO_LIMIT = 2**60
 """Version 1 of cgroups reports a huge number instead of ``max``."""
+_UNRECLAIMABLE = re.compile(r"\n(?:anon|rss|shmem|pagetables) (\d+)")
+_CLIENT_TITLE = re.compile(r"postgres: (?:\S+: )?(.+?) \S+ (?:\[local\]|\S+\(\d+\))")
+"""The title of a process with a client has the cluster's name, the role, the database and the client's address."""
 
 
 @dataclass(frozen=True)
@@ -33,8 +37,8 @@ class ControlGroup:
 
     def memory_used(self) -> int:
         """Return the bytes that the kernel cannot reclaim. The page cache is excluded."""
-        figures = self._figures("memory.stat", "memory/memory.stat")
-        return sum(figures.get(name, 0) for name in ("anon", "rss", "shmem", "pagetables"))
+        text = self._read("memory.stat") or self._read("memory/memory.stat")
+        return sum(map(int, _UNRECLAIMABLE.findall(f"\n{text}")))
 
     def memory_kills(self) -> int:
         return self._figures("memory.events", "memory/memory.oom_control").get("oom_kill", 0)
@@ -44,9 +48,7 @@ class ControlGroup:
         return {words[0]: int(words[1]) for words in lines if len(words) == 2 and words[1].isdecimal()}
 
     def _read(self, name: str) -> str:
-        with contextlib.suppress(OSError):
-            return (self.root / name).read_text().strip() if self.root else ""
-        return ""
+        return _kernel_file(f"{self.root}/{name}") if self.root else ""
 
 
 class ProcessorTimes:
@@ -67,21 +69,33 @@ class ProcessorTimes:
 
 
 def _schedstat(pid: int) -> tuple[int, int] | None:
-    """Read without Python's file objects, which would triple the cost for hundreds of sessions."""
+    words = _kernel_file(f"/proc/{pid}/schedstat").split()
+    return (int(words[0]), int(words[1])) if words else None
+
+
+def _kernel_file(path: str) -> str:
+    """Read without Python's file objects, which would triple the cost of the many small reads."""
     try:
-        file = os.open(f"/proc/{pid}/schedstat", os.O_RDONLY)
+        file = os.open(path, os.O_RDONLY)
         try:
-            ran, queued, _ = os.read(file, 100).split()
+            return os.read(file, 8192).decode().strip()
         finally:
             os.close(file)
-    except (OSError, ValueError):
-        return None
-    return int(ran), int(queued)
+    except OSError:
+        return ""
 
 
-def private_memory(pid: int, parent: int) -> int:
-    """Return the bytes that only this process uses, or 0 if it is not a child of ``parent``."""
+def private_memory(pid: int) -> int:
+    """Return the bytes that only this process uses."""
     with contextlib.suppress(OSError, KeyError, ValueError):
         status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
-        return int(status["RssAnon"].split()[0]) * 1024 if int(status["PPid"]) == parent else 0
+        return int(status["RssAnon"].split()[0]) * 1024
     return 0
+
+
+def client_role(pid: int) -> str:
+    """Return the role in the title of a backend, or '' for a process that serves no client."""
+    with contextlib.suppress(OSError):
+        if title := _CLIENT_TITLE.match(Path(f"/proc/{pid}/cmdline").read_text(errors="replace")):
+            return title[1]
+    return ""

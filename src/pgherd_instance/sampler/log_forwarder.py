@@ -20,6 +20,7 @@ import msgspec
 from pgdiagnosis.causes import Change
 from pgdiagnosis.scrubbing import scrub
 from pgdiagnosis.sql_text import normalized
+from pgherd_instance.sampler import files
 from pgherd_instance.sampler.log_file import LogFile, Record
 
 INTERVAL = 1.0
@@ -33,6 +34,7 @@ _TOO_MANY_CONNECTIONS = "53300"
 _LOGIN = re.compile(r"connection authorized: user=\S+ database=\S+(?: application_name=(.*?)(?: SSL enabled.*)?$)?")
 _STATEMENT = re.compile(r"(?:statement|execute [^:]*): (.*)", re.DOTALL)
 _DDL = re.compile(r"(?:CREATE|ALTER|DROP) (?:UNIQUE )?(?:INDEX|TABLE|STATISTICS|TRIGGER|VIEW)\b", re.IGNORECASE)
+_QUOTED_STATEMENT = re.compile(r"(\b(?:statement|plan|(?:execute|parse|bind) [^:]*):)\s.*", re.DOTALL)
 _KILLED = re.compile(r".* \(PID (\d+)\) was terminated by signal 9\b")
 
 
@@ -63,7 +65,8 @@ class Events:
         if not is_bootstrap and (ddl := _DDL.search(text[:100])):
             names = (("role", "user"), ("application", "application_name"), ("from", "remote_host"))
             by = ", ".join(f"{word} {record[key]}" for word, key in names if key in record)
-            self.changes.append(Change(_time(record), ddl[0].upper(), shorten(text, 200, placeholder=" …"), by))
+            what = shorten(text, 200, placeholder=" …") if files.is_enabled("STATEMENT_TEXTS") else ddl[0].upper()
+            self.changes.append(Change(_time(record), ddl[0].upper(), what, by))
 
 
 class LogForwarder:
@@ -85,7 +88,10 @@ class LogForwarder:
             for record in records:
                 self._events.note(record)
         if self._output is not None and (records or self._log.skipped):
-            self._output.write(b"".join(map(_line, self._limited(records))))
+            kept = self._limited(records)
+            self._output.write(
+                b"".join(map(_line, kept if files.is_enabled("STATEMENT_TEXTS") else map(_without_statements, kept)))
+            )
             self._output.flush()
         self._log.save()
 
@@ -109,6 +115,12 @@ class LogForwarder:
 
 def _is_important(record: Record) -> bool:
     return record.get("error_severity") in _IMPORTANT or str(record.get("message")).startswith("duration: ")
+
+
+def _without_statements(record: Record) -> Record:
+    """Keep the message only. Details and contexts quote statements and their parameters too."""
+    message = _QUOTED_STATEMENT.sub(r"\1 (text withheld)", str(record.get("message", "")))
+    return {name: value for name, value in record.items() if name not in _TEXTS} | {"message": message}
 
 
 def _line(record: Record) -> bytes:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from pgherd_instance.sampler import files, metrics
+from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup
 from pgherd_instance.sampler.listener import listen
@@ -37,6 +37,7 @@ def main(_: Sequence[str]) -> NoReturn:
     log = LogFile(data / patroni["postgresql"]["parameters"]["log_directory"], store.lasting / "log-position")
     forwarder = LogForwarder(log, sys.stdout.buffer if files.is_enabled("LOG_TO_STDOUT") else None)
     _start(forwarder.run)
+    _start(lambda: inheritance.run(store, connection.local))
     _serve_metrics(patroni, recorder)
     if files.is_enabled("MEMORY_GUARD") and group.root:
         _start(MemoryGuard(data, group, lambda: recorder.active, recorder.changes.append).run)

@@ -21,17 +21,21 @@ from typing import NoReturn
 from pgdiagnosis.causes import Change
 from pgdiagnosis.rules import memory
 from pgdiagnosis.sessions import Session
-from pgherd_instance.sampler.host import ControlGroup, private_memory
+from pgherd_instance.sampler.host import ControlGroup, client_role, private_memory
 from pgherd_instance.server import postmaster
 
 logger = logging.getLogger(__name__)
 
-WATCHFUL, NEARLY_FULL, FULL = 0.5, 0.85, 0.97
-"""Fractions of the limit. Above the second, the guard acts if the next measurement is expected to reach the third."""
+NEARLY_FULL, FULL = 0.8, 0.97
+"""Fractions of the limit. Above the first, the guard acts if two more measurements are expected to reach the second."""
+GROWING = 0.005
+"""Fraction of the limit. More growth between two measurements shortens the pause."""
 CULPRIT = 0.15
 """Fraction of the limit that a session must use. Terminating a smaller one would not help."""
-QUICK, SLOW = 0.1, 1.0
-"""Seconds between measurements, above and below :data:`WATCHFUL`."""
+FASTEST = 2 * 2**30
+"""Bytes per second that sessions are assumed to allocate at most."""
+QUICKEST, QUICK, SLOW = 0.01, 0.1, 1.0
+"""Seconds between measurements: the least while memory grows, the least otherwise, and the most."""
 
 
 @dataclass
@@ -43,6 +47,7 @@ class MemoryGuard:
     sessions: Callable[[], Sequence[Session]]
     record: Callable[[Change], None]
     _used: int | None = None
+    _limit: tuple[float, int] = (-SLOW, 0)
 
     def run(self) -> NoReturn:
         while True:
@@ -50,20 +55,29 @@ class MemoryGuard:
 
     def check(self) -> float:
         """Measure, terminate a session if necessary, and return the seconds until the next check."""
-        limit, used = self.group.memory_limit(), self.group.memory_used()
+        if time.monotonic() >= self._limit[0] + SLOW:
+            self._limit = time.monotonic(), self.group.memory_limit()
+        limit, used = self._limit[1], self.group.memory_used()
         growth, self._used = max(0, used - (self._used or used)), used
-        if not limit or used < WATCHFUL * limit:
+        if not limit:
             return SLOW
-        if used >= NEARLY_FULL * limit and used + growth >= FULL * limit and self._terminate_largest(limit):
-            # The process needs a moment to free its memory.
-            return SLOW
-        return QUICK
+        least = QUICKEST if growth > GROWING * limit else QUICK
+        if used >= NEARLY_FULL * limit and used + 2 * growth >= FULL * limit:
+            # A terminated process needs a moment to free its memory, and a search costs CPU.
+            return SLOW if self._terminate_largest(limit) or least == QUICK else least
+        return min(SLOW, max(least, (NEARLY_FULL * limit - used) / FASTEST))
 
     def _terminate_largest(self, limit: int) -> bool:
-        parent = postmaster.find(self.data) or 0
-        sizes = ((private_memory(session.pid, parent), session) for session in self.sessions())
-        size, session = max(sizes, key=lambda item: item[0], default=(0, Session(0)))
-        if size < CULPRIT * limit:
+        """Search the processes, because a statement can fill the memory between two samples of the sessions."""
+        parent, sampled = postmaster.find(self.data), {session.pid: session for session in self.sessions()}
+        sizes = ((private_memory(pid), pid) for pid in (postmaster.children(parent) if parent else ()))
+        clients = (
+            (size, sampled.get(pid) or Session(pid, role=client_role(pid)))
+            for size, pid in sorted(sizes, reverse=True)
+            if size >= CULPRIT * limit and (pid in sampled or client_role(pid))
+        )
+        size, session = next(clients, (0, None))
+        if session is None:
             return False
         with contextlib.suppress(ProcessLookupError):
             os.kill(session.pid, signal.SIGTERM)

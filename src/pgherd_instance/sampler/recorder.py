@@ -14,11 +14,13 @@ from pgdiagnosis.causes import Change
 from pgdiagnosis.charging import charge, statement_key
 from pgdiagnosis.diagnosis import diagnose
 from pgdiagnosis.frames import KEPT_STATEMENTS, Frame, State, add
+from pgdiagnosis.planning import TRUNCATED
 from pgdiagnosis.rules import memory
 from pgdiagnosis.rules.comparison import Comparison
 from pgdiagnosis.rules.statements import suspects
 from pgdiagnosis.sessions import Session, Wait
-from pgherd_instance.sampler import metrics, settings
+from pgdiagnosis.withholding import withhold_texts
+from pgherd_instance.sampler import files, metrics, settings
 from pgherd_instance.sampler.examination import Examiner, Subject
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup, ProcessorTimes
@@ -29,10 +31,6 @@ from pgherd_instance.sampler.statements import Statement, Statements
 
 SIZES_INTERVAL = 300.0
 """Seconds between two readings of the databases' sizes, which visit every file."""
-SPARE_CONNECTIONS = 5
-"""Free connections that an examination leaves to clients."""
-TRUNCATED = 1000
-"""Length from which pg_stat_activity may have cut a statement."""
 
 
 class Recorder:
@@ -83,6 +81,8 @@ class Recorder:
         state = frame.state
         state.cpus, state.cpu_limit = len(os.sched_getaffinity(0)), self._group.cpu_limit()
         state.memory_limit = self._group.memory_limit()
+        if not files.is_enabled("STATEMENT_TEXTS"):
+            withhold_texts(frame)
         frame.causes = diagnose(frame, self._history.usual(frame), self._history.changes(frame))
         self._history.add(frame)
         self._seen = {session.pid: session for session in self.active}
@@ -137,7 +137,7 @@ class Recorder:
 
     def _add_plans(self, frame: Frame, counted: Sequence[Statement]) -> None:
         subjects = self._subjects(frame, counted)
-        if frame.state.connected + SPARE_CONNECTIONS <= frame.state.connection_limit:
+        if frame.state.has_spare_connections:
             seen = Comparison(frame, self._history.usual(frame) or Frame(0))
             suspected = {suspect.key for suspect in suspects(seen)}
             recurring = [one for one in subjects if seen.is_recurring(one.key)]

@@ -46,6 +46,7 @@ def read(store: Store, at: float, seconds: float, now: float) -> Report:
     start = min(end - seconds, at - NEAR)
     frames = store.frames(min(start, at - HOUR), end)
     frame = nearest(frames, at)
-    before = frame and usual(settled(frames, frame.start), store.same_hours(at), primary=frame.state.primary)
+    earlier = [*store.inherited(at), *settled(frames, frame.start)] if frame else []
+    before = frame and usual(earlier, store.same_hours(at), primary=frame.state.primary)
     incidents = [incident for incident in store.incidents() if incident.until > start and incident.began < end]
     return report([frame for frame in frames if frame.end > start], before, incidents, at)

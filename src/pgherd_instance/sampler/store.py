@@ -6,13 +6,15 @@ On the volume, in ``pgroot/insight``, with hours in UTC:
     one frame per line: a minute each, or ten seconds while the server is slow
 ``2026-12-31T14.summary.gz``
     the whole hour as one frame
+``2026-12-31T14.inherited.gz``
+    on a replica, the primary's summary
 ``incidents.json``
     the most recent incidents
 
 In ``/run/insight``, ``recent.jsonl`` has the frames of the last 15 minutes, and ``incident.json`` the current incident.
 
-Invariants: the files on the volume stay below :data:`MOST_BYTES` and 1% of the volume, and do not grow while less than
-10% of it is free. A damaged file loses only its own frames.
+Invariants: the files on the volume stay below the member's share of :data:`CLUSTER_BYTES` and 1% of the volume, and do
+not grow while less than 10% of it is free. A damaged file loses only its own frames.
 """
 
 from __future__ import annotations
@@ -37,11 +39,12 @@ from pgherd_instance.sampler import files
 T = TypeVar("T")
 HOUR, DAY = 3600, 86400
 RETENTION = 30 * DAY
-MOST_BYTES = 45 * 2**20
+CLUSTER_BYTES = 90 * 2**20
+"""Enforced once an hour, so it leaves a margin to 100 MB."""
 MOST_INCIDENTS = 200
 RECENT = 900
 """Seconds for which every frame is kept."""
-FRAMES, SUMMARY = ".jsonl.gz", ".summary.gz"
+FRAMES, SUMMARY, INHERITED = ".jsonl.gz", ".summary.gz", ".inherited.gz"
 
 
 @dataclass(frozen=True)
@@ -60,8 +63,21 @@ class Store:
         return [frame for frame in (*older, *recent) if start < frame.end <= end]
 
     def same_hours(self, at: float) -> list[Frame]:
-        """Return the summaries of this hour on the previous days."""
-        return [frame for day in range(1, DAYS + 1) for frame in _read(self._file(at - day * DAY, SUMMARY))]
+        """Return the summaries of this hour on the previous days, including those of another primary."""
+        return [frame for day in range(1, DAYS + 1) for frame in self._summaries(at - day * DAY)]
+
+    def inherited(self, at: float) -> list[Frame]:
+        """Return another primary's latest summary, if it is at most two hours old."""
+        hours = (_read(self._file(at - hours * HOUR, INHERITED)) for hours in (1, 2))
+        return [
+            msgspec.structs.replace(frame, causes=()) for frame in next(filter(None, hours), []) if frame.state.primary
+        ]
+
+    def missing_summaries(self, now: float) -> list[str]:
+        """Return the names of the last week's summaries that were not copied, or none if the last hour's was."""
+        hours = [now - hours * HOUR for hours in range(1, 24 * DAYS + 1)]
+        missing = [hour for hour in hours if not self._file(hour, INHERITED).exists()]
+        return [self._file(hour, SUMMARY).name for hour in missing] if hours[0] in missing else []
 
     def incidents(self) -> list[Incident]:
         """Return all incidents, oldest first. Only the running sampler's can be ongoing."""
@@ -92,6 +108,11 @@ class Store:
             with self._file(frame.end, FRAMES).open("ab") as stream:
                 stream.write(gzip.compress(_lines([frame])))
 
+    def write_inherited(self, name: str, content: bytes) -> None:
+        """Keep a summary of the primary."""
+        if self._has_space():
+            files.replace(self.lasting / name.replace(SUMMARY, INHERITED), content)
+
     def tidy(self, now: float) -> None:
         """Delete the oldest files, compress and summarize finished hours, and repair the current one."""
         self._prune(now)
@@ -105,12 +126,17 @@ class Store:
                 files.replace(summary, gzip.compress(_lines([trimmed(merged(frames), 50)])))
 
     def _prune(self, now: float) -> None:
-        budget = min(MOST_BYTES, disk_space.measure(self.lasting.parent).size // 100)
-        oldest = self._file(now - RETENTION, "").name
+        share = CLUSTER_BYTES // max(2, files.read_cluster(self.recent).members)
+        budget = min(share, disk_space.measure(self.lasting.parent).size // 100)
+        oldest, oldest_inherited = (self._file(now - age, "").name for age in (RETENTION, (DAYS + 1) * DAY))
         for file in sorted(self.lasting.glob("*.gz"), reverse=True):
             budget -= file.stat().st_blocks * 512
-            if budget < 0 or file.name < oldest:
+            if budget < 0 or file.name < (oldest_inherited if file.name.endswith(INHERITED) else oldest):
                 file.unlink()
+
+    def _summaries(self, at: float) -> list[Frame]:
+        inherited = (frame for frame in _read(self._file(at, INHERITED)) if frame.state.primary)
+        return [*_read(self._file(at, SUMMARY)), *inherited]
 
     def _has_space(self) -> bool:
         volume = disk_space.measure(self.lasting.parent)

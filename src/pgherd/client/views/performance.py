@@ -15,20 +15,17 @@ from datetime import datetime
 import msgspec
 from msgspec.structs import replace
 
-from pgdiagnosis import queries
-from pgdiagnosis.causes import CLUSTER, Cause, Change, Fix
-from pgdiagnosis.charging import charge
-from pgdiagnosis.diagnosis import diagnose
-from pgdiagnosis.frames import Frame
+from pgdiagnosis.causes import CLUSTER, Cause, Change, Fix, Kind
 from pgdiagnosis.incidents import Incident
-from pgdiagnosis.report import LEAD_TIME, Report, StatementRow, report
-from pgdiagnosis.sessions import Session as DatabaseSession
-from pgherd.client.queries import json_values
+from pgdiagnosis.report import LEAD_TIME, Report, StatementRow
+from pgdiagnosis.rules import memory
 from pgherd.client.session import Session
+from pgherd.client.views import watching
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
+from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
 from pgherd.kube.execute import Command, execute
@@ -37,12 +34,7 @@ from pgherd.observe.history import read_history
 
 PERIOD = 1800
 TIMEOUT = 15.0
-LIVE_SAMPLES = 5
-"""Seconds for which a member without a sampler is watched."""
-WITHOUT_SAMPLER = (
-    f"This member has no samples, so it was watched for {LIVE_SAMPLES} seconds. "
-    "Causes that need the past, plans or CPU times cannot be found."
-)
+KILLED = "the container ran out of memory and was killed"
 
 
 @dataclass(frozen=True)
@@ -84,10 +76,13 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     leader = members.leader.name if members.leader and members.leader.name in names else names[0]
     note = ""
     if question.at is None and not reports.get(leader, Report()).at:
-        reports[leader], note = await _watch(session, members, leader), WITHOUT_SAMPLER
+        reports[leader], note = await watching.watch(session, leader, members.superuser), watching.NOTE
     member = max(reports, key=lambda member: _relevance(reports[member]), default=leader)
     entries = await read_history(session.kube, Key(session.namespace, name))
-    answer = _with_history(reports.get(member, Report()), entries)
+    answer = _with_kills(
+        reports.get(member, Report()), members, question.at.timestamp() if question.at else time.time()
+    )
+    answer = _with_history(answer, entries)
     replica = "" if members.leader and member == members.leader.name else member
     answer.causes = tuple(_addressed(cause, name, replica, is_past=bool(question.at)) for cause in answer.causes)
     return Performance(member, answer, [row.name for row in members.rows if row.name != member], note)
@@ -100,7 +95,9 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
         reports = await _reports(session, [row.name for row in members.rows], ["incidents"])
     except Forbidden:
         return []
-    incidents = (replace(one, member=member) for member, answer in reports.items() for one in answer.incidents)
+    incidents = [replace(one, member=member) for member, answer in reports.items() for one in answer.incidents]
+    for member, killed in memory_kills(members.pods).items():
+        incidents.append(Incident(killed.timestamp(), killed.timestamp(), Kind.OUT_OF_MEMORY, KILLED, 0, member=member))
     return sorted(incidents, key=lambda incident: incident.began)
 
 
@@ -136,18 +133,16 @@ def _relevance(answer: Report) -> tuple[bool, ...]:
     return bool(answer.at), bool(answer.incident), answer.state.primary and bool(answer.series)
 
 
-async def _watch(session: Session, members: Members, pod: str) -> Report:
-    """Sample the sessions through psql."""
-    script = [queries.SERVER, *["SELECT pg_sleep(1)", queries.SESSIONS] * LIVE_SAMPLES, queries.SERVER]
-    first, *samples, last = await json_values(session, pod, members.superuser, script, "postgres")
-    before, after = (msgspec.json.decode(value, type=queries.Server) for value in (first, last))
-    frame = Frame(time.time(), LIVE_SAMPLES)
-    for sample in samples:
-        charge(frame, msgspec.json.decode(sample, type=list[DatabaseSession]))
-    frame.state = after.state(frame.state.locks)
-    frame.counters["writes"] = after.writes - before.writes
-    frame.causes = diagnose(frame, None)
-    return report([frame], None, [], frame.end)
+def _with_kills(answer: Report, members: Members, at: float) -> Report:
+    """Put containers first that were killed shortly before ``at``. Their samplers died with them."""
+    causes, changes = list(answer.causes), list(answer.changes)
+    for member, killed in memory_kills(members.pods).items():
+        sentence = f"Kubernetes reports {member} as OOMKilled. All its sessions were disconnected."
+        change = Change(killed.timestamp(), memory.LABEL, f"{member} ran out of memory")
+        if 0 <= at - change.at < REPORTED_FOR.total_seconds():
+            causes.insert(0, replace(memory.explained(change.what, sentence, answer.state), change=change))
+            changes.append(change)
+    return replace(answer, causes=tuple(causes), changes=tuple(changes))
 
 
 def _with_history(answer: Report, entries: Sequence[Entry]) -> Report:
