@@ -65,6 +65,10 @@ class Plan(Struct, frozen=True, omit_defaults=True):
     def __str__(self) -> str:
         return ", ".join(self.outline)
 
+    @property
+    def writes(self) -> bool:
+        return any(node.startswith("ModifyTable") for node in self.outline)
+
     def table(self, scan: Scan) -> Table | None:
         return next((table for table in self.tables if (table.schema, table.name) == (scan.schema, scan.table)), None)
 

@@ -143,3 +143,11 @@ def test_an_incident_needs_two_slow_frames_and_ends_after_three_quiet_ones() -> 
         incident = incidents.advance(incident, quiet(10 * number, causes=(LOCKED,) if letter == "s" else ()))
         states += "I" if incident and incident.ongoing else "-"
     assert states == "---IIIII--"
+
+
+def test_a_bulk_write_is_not_a_victim_of_its_own_dead_rows() -> None:
+    plan = replace(scan(dead_rows=10**6), outline=("ModifyTable on orders", "Seq Scan on orders"))
+    backfill = lookup(busy=40, calls=100, seconds=40, plan=plan)
+    state = replace(USUAL.state, major=12)
+    frame = quiet(statements={"new": backfill}, counters={**QUEUE, "cpu": 10, "wal": 4 * 10**8}, state=state)
+    assert diagnose(frame, USUAL)[0].cause == Kind.WAL_FLOOD

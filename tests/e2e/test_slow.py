@@ -91,12 +91,12 @@ def test_a_pod_without_a_sampler_is_watched(shared: Platform, new_cluster: Calla
 @pytest.mark.long
 def test_a_missing_index_is_found_without_a_sampler(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     without = [{"name": "PGHERD_SAMPLER", "value": "false"}]
-    cluster = new_cluster().create(numberOfInstances=1, env=without, users={"clerk": []})
+    cluster = new_cluster().create(numberOfInstances=1, env=without)
     cluster.wait_settled(members=1)
     with cluster.connect() as connection:
         connection.execute("CREATE TABLE orders AS SELECT i AS id FROM generate_series(1, 50000) AS i")
-        connection.execute("GRANT SELECT ON orders TO clerk; ANALYZE orders")
-    with contextlib.closing(cluster.connect(user="clerk")) as connection:
+        connection.execute("GRANT SELECT ON orders TO foo_user; ANALYZE orders")
+    with contextlib.closing(cluster.connect(user="foo_user")) as connection:
         connection.pgconn.send_query(b"SELECT pg_sleep(600) FROM orders WHERE id = 7")
         diagnosis = pgherd(shared, "slow", cluster.name)
     assert "CREATE INDEX CONCURRENTLY ON public.orders (id);" in diagnosis

@@ -10,14 +10,15 @@ from diagnosis.frames import LOCKED, lookup, quiet
 from pgdiagnosis.causes import Change, Fix
 from pgdiagnosis.frames import Connections, State
 from pgdiagnosis.incidents import Incident
-from pgdiagnosis.report import report
+from pgdiagnosis.report import Report, report
 from pgdiagnosis.sessions import Session, tree
-from pgherd.client.views.performance import Performance, Question
+from pgherd.client.views.performance import Performance, Question, with_kills
 from pgherd.facts.key import Key
 from pgherd.ui.clock import Clock
 from pgherd.ui.load_chart import draw
 from pgherd.ui.permissions import Offers
 from pgherd.ui.rendering import TEMPLATES
+from plan.worlds import LEADER, observed
 
 MARKUP = "<img src=x onerror=alert(1)>"
 CLOCK = Clock(datetime.now(UTC), "UTC")
@@ -57,3 +58,13 @@ def test_the_chart_stacks_waits_and_leaves_a_gap_without_samples() -> None:
     assert (cpu.wait, lock.wait, lock.path.count("M")) == ("cpu", "lock", 2)
     assert cpu.path.startswith("M0.0 77.27L")
     assert lock.path.startswith("M0.0 9.09L")
+
+
+def test_a_killed_container_is_the_first_cause_for_three_minutes() -> None:
+    pods = list(observed([LEADER.but(killed="1970-01-01T02:46:00Z")]).pods)
+    sampled = report([quiet(causes=(LOCKED,))], None, [], 10_000)
+    killed, locked = with_kills(sampled, pods, 10_000).causes
+    assert (killed.title, killed.change.at, locked) == ("acid-demo-0 ran out of memory", 9_960, LOCKED)
+    assert killed.fixes[-1].code == "pgherd set NAME resources.limits.memory=1024Mi"
+    assert with_kills(Report(), pods, 9_960).at == 9_960, "the member needs no samples"
+    assert with_kills(Report(), pods, 9_959) == with_kills(Report(), pods, 10_140) == Report()

@@ -40,7 +40,9 @@ def more_calls(seen: Comparison) -> Cause | None:
         return None
     key = max(surges, key=surges.__getitem__)
     work, (now, usually) = seen.now.statements[key], seen.calls(key)
-    if storage.floods_wal(seen) and seen.now.per_second(work.wal) > seen.now.rate("wal") / 2:
+    # PostgreSQL 12 does not count the WAL of statements.
+    uncounted = seen.now.state.major == 12 and work.plan is not None and work.plan.writes
+    if storage.floods_wal(seen) and (uncounted or seen.now.per_second(work.wal) > seen.now.rate("wal") / 2):
         return storage.wal_flood(seen, queue(seen))
     client = work.client
     often = f"{number(now)} times per second" if now else "for a long time"

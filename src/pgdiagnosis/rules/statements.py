@@ -16,6 +16,7 @@ from pgdiagnosis.frames import Work
 from pgdiagnosis.plans import LARGE, Plan, create_index
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.rules.locks import terminate
+from pgdiagnosis.rules.storage import floods_wal
 from pgdiagnosis.sql_text import identifier
 from pgdiagnosis.units import counted, duration, number, percent, size
 
@@ -109,6 +110,9 @@ def _dropped_index(suspect: Suspect) -> Cause | None:
 def _dead_rows(suspect: Suspect) -> Cause | None:
     table = max(suspect.plan.tables, key=lambda table: table.dead_rows, default=None)
     if table is None or table.dead_rows < max(LARGE, table.rows):
+        return None
+    if suspect.is_new and suspect.plan.writes and floods_wal(suspect.seen):
+        # A bulk write leaves these rows behind itself.
         return None
     now = suspect.seen.now
     detail = f"{table.name} has {number(table.dead_rows)} dead and {number(table.rows)} live rows in {size(table.size)}"

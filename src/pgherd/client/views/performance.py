@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -21,11 +21,12 @@ from pgdiagnosis.report import LEAD_TIME, Report, StatementRow
 from pgdiagnosis.rules import memory
 from pgherd.client.session import Session
 from pgherd.client.views import watching
-from pgherd.client.views.members import CONTAINER, Members, read_members
+from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
+from pgherd.facts.pods import Pod
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
 from pgherd.kube.execute import Command, execute
@@ -79,10 +80,8 @@ async def read_performance(session: Session, name: str, question: Question) -> P
         reports[leader], note = await watching.watch(session, leader, members.superuser), watching.NOTE
     member = max(reports, key=lambda member: _relevance(reports[member]), default=leader)
     entries = await read_history(session.kube, Key(session.namespace, name))
-    answer = _with_kills(
-        reports.get(member, Report()), members, question.at.timestamp() if question.at else time.time()
-    )
-    answer = _with_history(answer, entries)
+    asked = question.at.timestamp() if question.at else time.time()
+    answer = _with_history(with_kills(reports.get(member, Report()), members.pods, asked), entries)
     replica = "" if members.leader and member == members.leader.name else member
     answer.causes = tuple(_addressed(cause, name, replica, is_past=bool(question.at)) for cause in answer.causes)
     return Performance(member, answer, [row.name for row in members.rows if row.name != member], note)
@@ -133,16 +132,16 @@ def _relevance(answer: Report) -> tuple[bool, ...]:
     return bool(answer.at), bool(answer.incident), answer.state.primary and bool(answer.series)
 
 
-def _with_kills(answer: Report, members: Members, at: float) -> Report:
+def with_kills(answer: Report, pods: Iterable[Pod], at: float) -> Report:
     """Put containers first that were killed shortly before ``at``. Their samplers died with them."""
     causes, changes = list(answer.causes), list(answer.changes)
-    for member, killed in memory_kills(members.pods).items():
+    for member, killed in memory_kills(pods).items():
         sentence = f"Kubernetes reports {member} as OOMKilled. All its sessions were disconnected."
         change = Change(killed.timestamp(), memory.LABEL, f"{member} ran out of memory")
         if 0 <= at - change.at < REPORTED_FOR.total_seconds():
             causes.insert(0, replace(memory.explained(change.what, sentence, answer.state), change=change))
             changes.append(change)
-    return replace(answer, causes=tuple(causes), changes=tuple(changes))
+    return replace(answer, at=answer.at or (at if causes else 0), causes=tuple(causes), changes=tuple(changes))
 
 
 def _with_history(answer: Report, entries: Sequence[Entry]) -> Report:
