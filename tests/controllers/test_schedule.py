@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -85,3 +86,11 @@ async def test_changes_that_patroni_sees_late_are_rechecked_despite_failures() -
 async def test_retry_after_is_honored() -> None:
     busy = Overloaded("too many requests", code=429, retry_after=40)
     assert await pause(WAITS, busy, before=0) == 40.0
+
+
+@pytest.mark.looptime
+async def test_the_report_of_a_killed_container_ends_without_an_event() -> None:
+    # This uses the real clock, so the pause is shorter on a slow machine.
+    killed = (datetime.now(UTC) - timedelta(seconds=30)).isoformat()
+    assert 0 < await pause([LEADER, REPLICA.but(killed=killed)]) <= 150 + SOON
+    assert await pause([LEADER, REPLICA.but(killed="2020-01-01T00:00:00Z")]) is None

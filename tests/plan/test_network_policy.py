@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.desired.network.network_policy import desired_network_policy
 from pgherd.plan.apply import MISSING
-from plan.worlds import LEADER, lines, make_cluster, plan
+from plan.worlds import LEADER, lines, plan
 
 ON = {"enable_network_policies": True, "network_policy_operators": ["10.0.0.7/32"]}
 
@@ -35,13 +34,3 @@ def test_the_operator_never_locks_itself_out() -> None:
         "restrict network access to the cluster is held back: "
         "the operator runs outside a pod and would be locked out; add its addresses to network_policy_operators"
     ]
-
-
-def test_the_metrics_of_sidecar_poolers_are_reachable() -> None:
-    spec = {
-        "enableConnectionPooler": True,
-        "enableReplicaConnectionPooler": True,
-        "connectionPooler": {"sidecar": True},
-    }
-    public = desired_network_policy(make_cluster([LEADER], spec=spec).context)["spec"]["ingress"][-1]
-    assert [one["port"] for one in public["ports"]] == [8080, 8011, 8012]

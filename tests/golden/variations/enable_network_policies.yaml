@@ -38,5 +38,9 @@ NetworkPolicy/acid-demo:
     - ports:
       - port: 8080
         protocol: TCP
+      - port: 8011
+        protocol: TCP
+      - port: 8012
+        protocol: TCP
       - port: 9187
         protocol: TCP
