@@ -24,6 +24,7 @@ class Injection:
     def __init__(self, machine: LocalkubePlatform, cluster: Cluster) -> None:
         self.machine, self.cluster = machine, cluster
         self.rules: list[dict[str, Any]] = []
+        self._is_down = False
 
     def begin(self, kind: str, pod: str) -> AbstractContextManager[None]:
         """Return a context manager that keeps the fault active during its block."""
@@ -100,11 +101,13 @@ class Injection:
     @contextlib.contextmanager
     def _outage(self) -> Iterator[None]:
         self.machine.kill_control_plane()
+        self._is_down = True
         try:
             yield
         finally:
             self.machine.start_control_plane()
             eventually(self.machine.answers, "the API server is back")
+            self._is_down = False
             self._write_rules()
 
     @contextlib.contextmanager
@@ -118,6 +121,8 @@ class Injection:
             self._write_rules()
 
     def _write_rules(self) -> None:
+        if self._is_down:
+            return  # the end of the outage writes them
         self.machine.clear_faults()
         for rule in self.rules:
             self.machine.fault(**rule)
