@@ -12,6 +12,7 @@ import psycopg
 import pytest
 
 from images.containers import Container, Security, run
+from pgherd_pooler import resolver
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
 pytestmark = pytest.mark.xdist_group("images-pooler-image")
@@ -113,6 +114,15 @@ def test_roles_of_the_database_come_in_over_tls(start: Start, server: Server) ->
         superuser.execute("CREATE ROLE latecomer LOGIN PASSWORD 'late'")
     with client(port, "latecomer", "late") as connection:
         assert connection.execute("SELECT current_user").fetchone() == ("latecomer",)
+
+
+def test_its_pgbouncer_asks_the_resolver(start: Start) -> None:
+    """Otherwise clients would get errors during a failover."""
+    container, port = start()
+    connected(container, port).close()
+    login = {"user": "the 'pooler'", "password": "of the pooler", "dbname": "pgbouncer"}
+    with psycopg.connect(host="127.0.0.1", port=port, **login, autocommit=True) as console:
+        assert [row[0] for row in console.execute("SHOW DNS_HOSTS")] == [resolver.NAME]
 
 
 def test_a_pod_that_is_stopped_lets_transactions_finish(start: Start) -> None:
