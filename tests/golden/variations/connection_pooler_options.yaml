@@ -20,6 +20,11 @@ Secret/acid-demo-pooler-u:
       '
 Deployment/acid-demo-pooler:
   spec:
+    strategy:
+      type: RollingUpdate
+      rollingUpdate:
+        maxSurge: 0
+        maxUnavailable: 1
     replicas: 4
     template:
       spec:
@@ -61,6 +66,11 @@ Secret/acid-demo-pooler-repl-u:
       '
 Deployment/acid-demo-pooler-repl:
   spec:
+    strategy:
+      type: RollingUpdate
+      rollingUpdate:
+        maxSurge: 0
+        maxUnavailable: 1
     replicas: 4
     template:
       spec:
