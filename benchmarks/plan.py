@@ -31,6 +31,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
+from pgherd.desired.databases.connection_keys import with_connection_keys
 from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
@@ -107,8 +108,11 @@ def complete(found: PostgresqlResource, config: OperatorConfiguration) -> Observ
     ctx = build_context(seen, manifest, config, draw_password)
     make_cluster = Cluster(seen, config, ctx, NOW)
     children: dict[str, dict[str, View]] = {one.kind: {} for one in CHILDREN}
+    secrets = {secret.name: secret for secret in make_cluster.role_secrets}
     for child in desired_children(ctx):
         options = make_cluster.statefulset if child["kind"] == "StatefulSet" else child
+        if secret := secrets.get(child["metadata"]["name"]):
+            options = with_connection_keys(ctx, secret, child)
         children[child["kind"]][child["metadata"]["name"]] = live(options)
     known = {one["kind"]: frozenset({one["metadata"]["name"]}) for one in desired_shared(ctx)}
     return replace(seen, children=children, surroundings=known)

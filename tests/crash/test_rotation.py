@@ -106,7 +106,8 @@ async def rotate(platform: Stage, gate: Gate, case: Case, at: int = 0) -> list[s
         await client
     place = f"{case} before {at}: {effects[at - 1] if at else ''}"
     present = credential(run, case.role)
-    assert present.keys() == {"username", "password", "nextRotation"}, place
+    assert [key for key in present if key.startswith("next")] == ["nextRotation"], place
+    assert f"//{present['username']}:{present['password']}@" in present["uri"], place
     assert present["password"] != previous["password"], place
     assert (present["username"] == previous["username"]) is case.keeps, place
     assert await logs_in(gate, present), place

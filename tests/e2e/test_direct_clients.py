@@ -127,6 +127,10 @@ def test_reads_avoid_lagging_replicas(shared: Platform, new_cluster: Callable[[]
         for service in (cluster.service_address("-repl"), cluster.service_address("-pooler-repl")):
             eventually(lambda host=service: cluster.ask(SERVER, host) in expected, f"{service} leads to {names}")
 
+    pooled = connect_settings(shared, cluster, "--replica", "-U", "app_user", "-d", "app")
+    assert pooled["Secret"].startswith("app-user.")
+    assert pooled["pooler URI"].startswith(f"postgresql://app_user@{cluster.service_address('-pooler-repl')}:5432/app?")
+
     cluster.change(maxReplicaLag="2Mi")
     cluster.wait_settled()
     wait_for_reads_from(first, second)

@@ -43,6 +43,8 @@ def test_an_application_that_reads_its_secret_late(shared: Platform, two: Cluste
     held = two.api.get(f"{two.core}/secrets/{name}")["data"]
     fresh = {key: base64.b64decode(value).decode() for key, value in held.items()}
     assert fresh["username"].startswith("foo_user2")
+    with psycopg.connect(fresh["uri"], hostaddr=two.service_address()) as session:
+        assert (session.info.user, session.info.dbname) == (fresh["username"], "foo")
     for user, password in (("foo_user", late), (fresh["username"], fresh["password"])):
         with psycopg.connect(host=two.service_address(), dbname="postgres", user=user, password=password) as session:
             assert session.execute("SELECT pg_has_role('foo_user', 'MEMBER')").fetchone() == (True,)

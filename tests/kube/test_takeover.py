@@ -7,7 +7,7 @@ under its field manager, and the API server adds its defaults. Then pgherd obser
 from __future__ import annotations
 
 import copy
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -49,7 +49,7 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
-from pgherd.plan.steps import Adopt
+from pgherd.plan.steps import Adopt, Step
 from pgherd.planning.passes import PlannedPass, plan_pass
 
 REFERENCE = "postgres-operator"
@@ -77,12 +77,12 @@ class Adopted:
         return await plan_pass(observed, self.config, Databases(), datetime.now(UTC))
 
     async def run(self) -> list[str]:
-        """Run one pass and return its steps."""
+        """Run one pass and return its steps, except those that add connection keys."""
         ahead = await self.observe()
         assert not ahead.plan.faults, ahead.plan.faults
         outcome = await act(ahead.plan, Clients(self.kube, self.http), Target(), lambda step: None)
         assert not outcome.failed, {name: [str(one) for one in all_] for name, all_ in outcome.failed.items()}
-        return [step.describe() for step in outcome.done]
+        return [step.describe() for step in without_keys(outcome.done)]
 
     async def whole(self, resource: Resource[Any], name: str) -> dict[str, Any]:
         return await self.kube.get(resource.whole().at(self.key.namespace, name))
@@ -181,8 +181,13 @@ def pod_of(statefulset: dict[str, Any], ordinal: int) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
+def without_keys(steps: Iterable[Step]) -> list[Step]:
+    """Omit the steps that add connection keys to Secrets, one pass after their adoption."""
+    return [step for step in steps if not step.describe().startswith("update the connection keys")]
+
+
 def told(ahead: PlannedPass) -> list[tuple[str, str]]:
-    return [(step.describe(), step.reason) for step in ahead.plan.effects]
+    return [(step.describe(), step.reason) for step in without_keys(ahead.plan.effects)]
 
 
 def untouched(before: dict[str, Any], after: dict[str, Any]) -> None:
@@ -213,8 +218,8 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     assert not ahead.plan.blocked
     await adopted.run()
 
-    second = await adopted.observe()
-    assert told(second) == []
+    assert await adopted.run() == []
+    assert (await adopted.observe()).plan.effects == ()
     pods = await adopted.pods()
     untouched(adopted.before, pods)
     after = await adopted.whole(STATEFUL_SETS, name)
@@ -222,7 +227,8 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     assert {pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in pods.values()} == {digest}
     assert normalised(after)["spec"] == normalised(statefulset)["spec"]
     for view in await kube.list(SECRETS, Selection(adopted.key.namespace)):
-        assert view.data == secrets[view.metadata.name]
+        assert {key: view.data[key] for key in secrets[view.metadata.name]} == secrets[view.metadata.name]
+        assert "uri" in view.data or "credentials" not in view.metadata.name
     for view in await kube.list(DEPLOYMENTS.whole(), Selection(adopted.key.namespace)):
         assert view["spec"] == deployments[view["metadata"]["name"]]["spec"], "any change would replace pooler pods"
 
@@ -234,7 +240,7 @@ async def test_an_interrupted_adoption_continues(kube: Kube, http: aiohttp.Clien
     await adopt(kube, replace(step, adoptions=step.adoptions[:3], pods=step.pods[:1]))
     last = step.adoptions[3].manifest
     await take_fields(kube, last)  # died between the two halves of one
-    (rest,) = (await adopted.observe()).plan.effects
+    (rest,) = without_keys((await adopted.observe()).plan.effects)
     assert isinstance(rest, Adopt)
     assert rest.pods == step.pods[1:]
     await adopted.run()
@@ -277,7 +283,7 @@ async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: ai
     await adopted.run()
     change = {"spec": {"logicalBackupSchedule": "7 7 * * *"}}
     await merge(kube, POSTGRESQLS, tuple(adopted.key), change)  # type: ignore[arg-type]
-    assert [step.describe() for step in (await adopted.observe()).plan.effects] == [
+    assert [step.describe() for step in without_keys((await adopted.observe()).plan.effects)] == [
         "apply CronJob/logical-backup-acid-shop"
     ]
     await adopted.run()
@@ -297,7 +303,7 @@ async def test_pods_that_the_zalando_operator_recreated_meanwhile_stay(kube: Kub
     where = (adopted.key.namespace, "acid-demo")
     await merge(kube, STATEFUL_SETS, where, {"spec": spec})
     await merge(kube, POSTGRESQLS, where, {"spec": {"resources": {"requests": {"cpu": "300m"}}}})
-    (step,) = (await adopted.observe()).plan.effects
+    (step,) = without_keys((await adopted.observe()).plan.effects)
     assert isinstance(step, Adopt)
     await adopted.run()
     assert told(await adopted.observe()) == []

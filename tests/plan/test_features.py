@@ -36,7 +36,7 @@ GONE = "the manifest no longer needs it"
 
 def test_poolers_are_created_after_their_credentials() -> None:
     made = plan([LEADER, REPLICA], spec=BOTH, was={})
-    assert effects(made) == [f"create {one}" for one in (POOLER_ROLE, *MASTER, *REPLICAS)]
+    assert effects(made, "pooler secret", "poolers") == [f"create {one}" for one in (POOLER_ROLE, *MASTER, *REPLICAS)]
     assert lines(plan([LEADER, REPLICA], spec=BOTH)) == []
 
 
@@ -64,7 +64,9 @@ def test_a_disabled_pooler_is_removed_and_the_password_stays() -> None:
     was = {**BOTH, "users": {"app": []}}
     made = plan([LEADER, REPLICA], spec={"users": {"app": []}, "enableReplicaConnectionPooler": True}, was=was)
     order = [MASTER[3], MASTER[2], MASTER[1], MASTER[0]]
-    assert lines(made) == [f"delete {one} ({GONE})" for one in order]
+    assert [line for line in lines(made) if "connection keys" not in line] == [
+        f"delete {one} ({GONE})" for one in order
+    ]
     assert {step.uid for step in made.steps if isinstance(step, Delete)} == {
         f"uid-of-{one.replace('/', '-')}" for one in order
     }

@@ -47,7 +47,7 @@ def happens(world: World, days: float = 0) -> list[str]:
 def secret(world: World, role: str = "app") -> dict[str, str]:
     view = world.observed.child("Secret", SECRET.format(role))
     assert isinstance(view, SecretObject)
-    return {key: value.reveal() for key, value in view.data.items() if key != "password"}
+    return {key: value.reveal() for key, value in view.data.items() if key.startswith(("username", "next"))}
 
 
 def write(world: World, role: str = "app", **data: str) -> None:
@@ -140,7 +140,10 @@ def test_zalando_rotation_dates_are_kept_and_a_shorter_interval_moves_them() -> 
     world = running({}, **ALL_ROLES)
     write(world, username="app260101", nextRotation="2026-03-05T09:30:00Z")
     has(world, previous("app260101", password_fits=True))
-    assert happens(world, days=2) == ["alter role/app260101: password"]  # its verifier is not known here
+    assert happens(world, days=2) == [
+        "alter role/app260101: password",  # its verifier is not known here
+        f"update the connection keys on Secret/{APP}",
+    ]
     assert happens(world, days=1)[0] == "generate a password for login app260305 of role/app"
     write(world, nextRotation="2027-03-05T09:30:00Z")
     assert [step.partition("T12:")[0] for step in happens(world)] == ["set the next rotation to 2026-06-03"]
@@ -150,7 +153,7 @@ def test_a_role_that_no_longer_rotates_gets_its_own_name_back() -> None:
     world = running({})
     write(world, username="app260101", nextRotation="2026-04-01T00:00:00Z")
     has(world, previous("app260101"))
-    assert happens(world)[-3:] == [
+    assert [step for step in happens(world) if "connection keys" not in step][-3:] == [
         "generate a password for role/app",
         "alter role/app: password",
         f"publish the new password of login app on Secret/{APP}",

@@ -23,6 +23,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
+from pgherd.desired.databases.connection_keys import with_connection_keys
+from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch, managed_keys
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
@@ -281,7 +283,9 @@ def _children(previous: Context, members: Sequence[One], world: World) -> dict[s
             continue
         edited = f"{manifest['kind']}/{name}" in world.edited
         if manifest["kind"] == "Secret" and "password" in manifest["data"]:
-            view = applied(without_content(dict(manifest)), edited=edited, whole=manifest)
+            secret = next(one for one in role_secrets(previous) if one.name == name)
+            whole = with_connection_keys(previous, secret, dict(manifest))
+            view = applied(without_content(dict(manifest)), edited=edited, whole=whole)
         elif manifest["kind"] == "StatefulSet":
             seen = {"status": {"observedGeneration": 1 if world.statefulset_seen else 0}}
             view = applied(manifest, edited=edited, whole=seen)

@@ -68,9 +68,7 @@ async def test_every_family_follows_the_conventions_and_exposes_no_secret(world:
         secrets = world.cluster.api.list("secrets", NAMESPACE)
         assert secrets
         for secret in secrets:
-            for value in secret["data"].values():
-                plain = base64.b64decode(value).decode()
-                assert plain in ("postgres", "standby", "app") or plain not in seen.text
+            assert base64.b64decode(secret["data"]["password"]).decode() not in seen.text
 
 
 async def test_the_work_is_counted(world: World) -> None:

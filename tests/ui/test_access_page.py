@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from desired.contexts import context, manifest
-from pgherd.ui.access_table import access, proposed_login
+from pgherd.ui.access_table import access, proposed_login, settings
 
 SHOP = {"shop": {"defaultUsers": True, "schemas": {"data": {}, "history": {"defaultUsers": True}}}}
 
@@ -21,3 +21,10 @@ SHOP = {"shop": {"defaultUsers": True, "schemas": {"data": {}, "history": {"defa
 def test_the_role_that_an_application_uses_comes_first(shown: str, expected: tuple[str, str]) -> None:
     table = access(context(manifest(preparedDatabases=SHOP)))
     assert proposed_login(table, shown) == expected
+
+
+def test_the_pooler_and_the_secret_are_shown_only_if_they_exist() -> None:
+    shown = settings(context(manifest(preparedDatabases=SHOP, enableConnectionPooler=True)), "shop_reader_user", "shop")
+    assert shown["pooler URI"] == "postgresql://shop_reader_user@acid-demo-pooler.pg-demo.svc:5432/shop?sslmode=require"
+    assert shown["Secret"] == "shop-reader-user.acid-demo.credentials.postgresql.acid.zalan.do"
+    assert not {"pooler URI", "Secret"} & settings(context(manifest()), "other", "postgres").keys()

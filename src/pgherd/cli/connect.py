@@ -6,19 +6,21 @@ The tunnel looks up the primary for each connection, so clients that reconnect a
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from functools import partial
+from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
-from pgherd.client.credentials import connection_strings
+from pgherd.client.credentials import connection_strings, credentials, pooler_strings
 from pgherd.client.failover_strings import PORT, Server, failover_strings
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import PgherdError
+from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.reads import READS, SERVING
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS, SERVICES
@@ -43,14 +45,18 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
     async with invocation.session() as session:
         members = await read_members(session, name)
         await _target(session, name, members, options.replica)
-        services = (f"{name}-repl", name) if options.replica else (name, f"{name}-repl")
-        addresses = [await _address(session, service) for service in services]
-        if not options.port and await _is_open(addresses[0]):
-            _tell(session, name, options, members, (addresses[0], PORT), list(filter(None, addresses)))
+        options = replace(options, user=options.user or members.superuser)
+        service = await session.kube.get(
+            SERVICES.whole().at(session.namespace, f"{name}-repl" if options.replica else name)
+        )
+        address = _cluster_ip(service)
+        is_direct = not options.port and await _is_open(address)
+        for_applications = await _for_applications(session, name, options, members, is_direct=is_direct)
+        if is_direct:
+            _tell(session, name, options, (address, PORT), for_applications)
             return
-        hosts = [f"{service}.{session.namespace}.svc" for service in services]
         server = await asyncio.start_server(partial(_serve, session, name, options.replica), "127.0.0.1", options.port)
-        _tell(session, name, options, members, server.sockets[0].getsockname(), hosts)
+        _tell(session, name, options, server.sockets[0].getsockname(), for_applications)
         output.note("the tunnel is open until Ctrl-C")
         async with server:
             await server.serve_forever()
@@ -85,9 +91,15 @@ async def _target(session: Session, name: str, members: Members, replica: bool) 
 
 
 async def _address(session: Session, name: str) -> str:
-    """Return the address of a Service; empty if it has none."""
-    service = await session.kube.find(SERVICES.whole().at(session.namespace, name))
-    address = str(service["spec"].get("clusterIP") or "") if service is not None else ""
+    """Return the address of a Service; empty if it is missing, or the user may not read it."""
+    try:
+        return _cluster_ip(await session.kube.get(SERVICES.whole().at(session.namespace, name)))
+    except (NotFound, Forbidden):
+        return ""
+
+
+def _cluster_ip(service: dict[str, Any]) -> str:
+    address = str(service["spec"].get("clusterIP") or "")
     return "" if address == "None" else address
 
 
@@ -109,11 +121,31 @@ def _server(members: Members, replica: bool) -> Server:
     return Server.ANY if members.leader is not None and members.leader.role == "standby_leader" else Server.WRITABLE
 
 
+async def _for_applications(
+    session: Session, name: str, options: ConnectOptions, members: Members, *, is_direct: bool
+) -> dict[str, str]:
+    """Return the settings that use no tunnel. Services are given by address if this machine reaches them."""
+
+    async def host(service: str) -> str:
+        address = await _address(session, service)
+        return address if is_direct or not address else f"{service}.{session.namespace}.svc"
+
+    services = (f"{name}-repl", name) if options.replica else (name, f"{name}-repl")
+    hosts = [found for service in services if (found := await host(service))]
+    settings = {**failover_strings(hosts, _server(members, options.replica), options.database, options.user)}
+    if pooler := await host(f"{name}-pooler-repl" if options.replica else f"{name}-pooler"):
+        settings |= pooler_strings(pooler, options.database, options.user)
+    with suppress(Forbidden):
+        if secret := (await credentials(session, members)).get(options.user):
+            settings |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}
+    return settings
+
+
 def _tell(
-    session: Session, name: str, options: ConnectOptions, members: Members, place: tuple[str, int], hosts: list[str]
+    session: Session, name: str, options: ConnectOptions, place: tuple[str, int], for_applications: dict[str, str]
 ) -> None:
-    """Print the connection settings in all formats, without the password. ``hosts`` are the Services."""
-    (host, port), user, database = place, options.user or members.superuser, options.database
+    """Print the connection settings in all formats, without the password."""
+    (host, port), user, database = place, options.user, options.database
     inside = f"{name}-repl" if options.replica else name
     facts = {
         "host": host,
@@ -123,7 +155,7 @@ def _tell(
         "password": f"pgherd password {name} -n {session.namespace} -U {user}",
         **connection_strings(host, port, database, user),
         "inside the cluster": f"{inside}.{session.namespace}.svc:{PORT}",
-        **failover_strings(hosts, _server(members, options.replica), database, user),
+        **for_applications,
     }
     if options.form.for_programs:
         output.data(facts, options.form)

@@ -23,6 +23,12 @@ async def credentials(session: ReadingSession, members: Members) -> dict[str, Se
     }
 
 
+def pooler_strings(host: str, database: str, role: str) -> Mapping[str, str]:
+    """The same settings for the pooler at this host, as ``pooler URI`` and ``pooler JDBC``."""
+    strings = connection_strings(host, 5432, database, role)
+    return {f"pooler {form}": strings[form] for form in ("URI", "JDBC")}
+
+
 def connection_strings(host: str, port: int, database: str, role: str) -> Mapping[str, str]:
     """Connection settings as ``URI`` (libpq), ``JDBC`` and ``environment``. They never contain a password."""
     user, path = quote(role, safe=""), quote(database, safe="")

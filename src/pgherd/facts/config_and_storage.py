@@ -26,6 +26,7 @@ class SecretObject(View, frozen=True, kw_only=True):
 
     type: str = "Opaque"
     data: dict[str, Secret] = {}
+    immutable: bool = False
 
 
 class PersistentVolumeClaimSpec(Part, frozen=True, kw_only=True):

@@ -28,6 +28,7 @@ from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
 from pgherd.plan.children.service_account import plan_service_account
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.databases.connection_keys import plan_connection_keys
 from pgherd.plan.databases.databases import plan_databases
 from pgherd.plan.databases.departed_users import plan_departed_users
 from pgherd.plan.databases.grants import plan_grants
@@ -143,6 +144,7 @@ CONCERNS = (
     Concern("removal", plan_removal, needs=(pods,)),
     # A new login is published in its Secret one pass after the database accepts it.
     Concern("rotation", plan_rotation, independent=True),
+    Concern("connection keys", plan_connection_keys, independent=True),
     Concern("expired logins", plan_expired_logins),
     Concern("departed users", plan_departed_users),
     Concern("personal logins", plan_personal_logins, independent=True),

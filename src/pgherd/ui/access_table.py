@@ -10,12 +10,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from pgherd.api.manifest.databases import Grant
-from pgherd.client.credentials import connection_strings
+from pgherd.client.credentials import connection_strings, pooler_strings
+from pgherd.client.failover_strings import Server, failover_strings
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
 from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
-from pgherd.facts.key import Key
+from pgherd.desired.names import ServiceRole
+from pgherd.desired.poolers.settings import poolers
 
 ORIGINS: Mapping[RoleOrigin, str] = {
     RoleOrigin.MANIFEST: "manifest",
@@ -141,13 +143,19 @@ def _grant(grant: Grant) -> str:
     return f"{grant.role}: {', '.join(map(str, grant.privileges))}{place}"
 
 
-def settings(cluster: Key, role: str, database: str, service: str = "") -> Mapping[str, str]:
-    """Return connection strings by label, without passwords. ``service`` defaults to the primary's."""
-    service = service or cluster.name
-    host = f"{service}.{cluster.namespace}.svc"
-    forward = f"kubectl port-forward -n {cluster.namespace} service/{service} 5432"
+def settings(ctx: Context, role: str, database: str) -> Mapping[str, str]:
+    """Return connection strings by label, without passwords, and the Secret that has them with the password."""
+    name, namespace = ctx.name, ctx.namespace
+    host = f"{name}.{namespace}.svc"
+    forward = f"kubectl port-forward -n {namespace} service/{name} 5432"
+    server = Server.ANY if ctx.is_standby else Server.WRITABLE
+    secret = next((one.name for one in role_secrets(ctx) if one.role == role), "")
+    pooled = pooler_strings(f"{name}-pooler.{namespace}.svc", database, role)
     return {
-        "psql on this machine": f"pgherd psql {cluster.name} -n {cluster.namespace} -U {role} -d {database}",
+        "psql on this machine": f"pgherd psql {name} -n {namespace} -U {role} -d {database}",
         **connection_strings(host, 5432, database, role),
+        **(pooled if ServiceRole.MASTER in poolers(ctx) else {}),
+        **failover_strings((host, f"{name}-repl.{namespace}.svc"), server, database, role),
+        **({"Secret": secret} if secret else {}),
         "From outside": f"{forward} & psql 'host=localhost user={role} dbname={database} sslmode=require'",
     }

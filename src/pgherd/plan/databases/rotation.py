@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from pgherd.desired.context import Credential, NextLogin
+from pgherd.desired.databases.connection_keys import key_changes
 from pgherd.desired.databases.rotation import (
     NEXT_PASSWORD,
     NEXT_USERNAME,
@@ -28,6 +29,7 @@ from pgherd.desired.databases.rotation import (
 )
 from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
 from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
@@ -134,6 +136,8 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
         NEXT_USERNAME: None,
         NEXT_PASSWORD: None,
     }
+    if isinstance(live := cluster.observed.child("Secret", secret.name, secret.namespace), SecretObject):
+        content |= key_changes(cluster.context, secret, live, login.username, login.password)
     if rotation(cluster.context, secret) is not None:
         content["nextRotation"] = encoded(_text(cluster.now + interval(cluster.context)))
     elif cluster.context.credentials[secret.role].next_rotation is not None:

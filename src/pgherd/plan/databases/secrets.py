@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pgherd.desired.databases.connection_keys import key_changes, with_connection_keys
 from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.databases.secrets import (
     RoleOrigin,
@@ -84,7 +85,7 @@ def _plan_secret(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
     if secret.origin is RoleOrigin.INFRASTRUCTURE:
         yield from plan_apply(cluster, manifest)
     elif cluster.live(manifest) is None:
-        yield CreateSecret(reason=MISSING, manifest=manifest)
+        yield CreateSecret(reason=MISSING, manifest=with_connection_keys(cluster.context, secret, manifest))
     else:
         yield from plan_apply(cluster, without_content(manifest))
 
@@ -101,7 +102,9 @@ def _update_previous(cluster: Cluster, secret: RoleSecret) -> Iterator[Step]:
         data = {"username": encoded(login.username), "password": encoded_secret(login.password)}
         marked = previous.metadata.annotations.get(REPLACED_BY) == secret.name
         if not marked or not same_data(previous.data, {"data": data}):
-            patch = {"metadata": {"annotations": {REPLACED_BY: secret.name}}, "data": data}
+            keys = key_changes(cluster.context, secret, previous, login.username, login.password)
+            kept = {key: value for key, value in keys.items() if key in previous.data}
+            patch = {"metadata": {"annotations": {REPLACED_BY: secret.name}}, "data": {**data, **kept}}
             yield _patch(previous, patch, f"{secret.name} replaced it", "copy the current login")
 
 

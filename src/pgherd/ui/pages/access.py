@@ -37,7 +37,7 @@ async def _page(request: PageRequest, shown: str = "") -> Page:
         "access": table,
         "shown": shown,
         "secret": secret,
-        "settings": settings(request.key, role, database),
+        "settings": settings(ahead.planned.context, role, database),
         "role": role,
         "offers": await request.offers(),
         "blind": ahead.blind,

@@ -1,0 +1,123 @@
+"""Keys of a role's Secret that an application can use without building a connection string.
+
+Invariants:
+
+* ``dbname`` is chosen once. A later change of the manifest never sends an application to another database. The user may
+  edit it, and the URIs follow.
+* A value that pgherd would not have written belongs to the user, and is neither changed nor removed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from urllib.parse import quote, unquote
+
+from pgherd.desired.context import Context
+from pgherd.desired.databases.prepared import prepared_databases, roles_of
+from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, encoded_secret
+from pgherd.desired.manifest import Manifest
+from pgherd.desired.names import ServiceRole, pooler_name, service_name
+from pgherd.desired.poolers.settings import poolers
+from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.secret import Secret
+
+Changes = dict[str, Secret | str | None]
+
+ENABLED = "pgherd.io/connection-keys"
+"""Annotation of a Secret. With ``"false"``, no keys are added."""
+PORT = "5432"
+POOLER = "pooler-"
+"""Prefix of the keys that lead to the primary's pooler."""
+_WITH_PASSWORD = ("uri", "jdbc-uri", "pgpass")
+_ENCODED = r"[\w.~%-]*"
+
+
+def with_connection_keys(ctx: Context, secret: RoleSecret, manifest: Manifest) -> Manifest:
+    """Return the manifest of a new Secret with these keys."""
+    login = ctx.credentials[secret.role]
+    return {**manifest, "data": {**manifest["data"], **_changes(ctx, secret, {}, login.username, login.password)}}
+
+
+def key_changes(ctx: Context, secret: RoleSecret, live: SecretObject, username: str, password: Secret) -> Changes:
+    """Return the merge patch that makes the ``data`` of a Secret match this login. Empty if it matches."""
+    if live.immutable:
+        return {}
+    present = {key: value.reveal() for key, value in live.data.items()}
+    changes = _changes(ctx, secret, present, username, password)
+    return changes if _accepts_keys(live) else {key: value for key, value in changes.items() if key in present}
+
+
+def _accepts_keys(live: SecretObject) -> bool:
+    """False if keys must not be added. Another controller would remove them again, without end."""
+    is_controlled = any(owner.controller and owner.kind != "postgresql" for owner in live.metadata.owner_references)
+    return not is_controlled and live.metadata.annotations.get(ENABLED) != "false"
+
+
+def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], username: str, password: Secret) -> Changes:
+    direct, pooler = (
+        f"{name}.{ctx.namespace}.svc"
+        for name in (service_name(ctx, ServiceRole.MASTER), pooler_name(ctx, ServiceRole.MASTER))
+    )
+    database = present.get("dbname") or _database_in(present.get("uri", ""), direct) or default_database(ctx, secret)
+    changes: Changes = {} if present.get("dbname") else {"dbname": encoded(database)}
+    for prefix, host, is_desired in (("", direct, True), (POOLER, pooler, ServiceRole.MASTER in poolers(ctx))):
+        written_for = _written_for(present, prefix) or host
+        for key, value in _values(host, database, username, password.reveal()).items():
+            old, new = present.get(prefix + key), value if is_desired else None
+            if old == new or (old is not None and not _is_ours(key, old, written_for)):
+                continue
+            if new is None:
+                changes[prefix + key] = None
+            else:
+                changes[prefix + key] = encoded_secret(Secret(new)) if key in _WITH_PASSWORD else encoded(new)
+    return changes
+
+
+def _written_for(present: Mapping[str, str], prefix: str) -> str:
+    """Return the host of a complete set of pgherd's keys. In a copied Secret, it is that of another cluster."""
+    host = present.get(f"{prefix}host", "")
+    return host if all(_is_ours(key, present.get(prefix + key, ""), host) for key in _WITH_PASSWORD) else ""
+
+
+def default_database(ctx: Context, secret: RoleSecret) -> str:
+    """Return a database that the role owns or has privileges in, else the manifest's only one, else ``postgres``."""
+    if secret.origin in (RoleOrigin.SYSTEM, RoleOrigin.POOLER):
+        return "postgres"
+    spec, prepared = ctx.postgresql.spec, prepared_databases(ctx).databases
+    own = [name for name, owner in sorted((spec.databases or {}).items()) if owner == secret.role]
+    own += [database.name for database in prepared if any(role.name == secret.role for role in roles_of(database))]
+    own += [grant.database for grant in spec.grants or () if grant.role == secret.role]
+    named = {*(spec.databases or ()), *(database.name for database in prepared)}
+    return next(iter(own or (named if len(named) == 1 else ())), "postgres")
+
+
+def _values(host: str, database: str, username: str, password: str) -> dict[str, str]:
+    path, user, secret = (quote(text, safe="") for text in (database, username, password))
+    login = ":".join(text.replace("\\", "\\\\").replace(":", "\\:") for text in (username, password))
+    return {
+        "host": host,
+        "port": PORT,
+        "uri": f"postgresql://{user}:{secret}@{host}:{PORT}/{path}?sslmode=require",
+        "jdbc-uri": f"jdbc:postgresql://{host}:{PORT}/{path}?user={user}&password={secret}&sslmode=require",
+        "pgpass": f"{host}:{PORT}:*:{login}\n",
+    }
+
+
+def _is_ours(key: str, value: str, host: str) -> bool:
+    """True if the value is one that :func:`_values` gives for some login and database."""
+    place = re.escape(f"{host}:{PORT}")
+    patterns = {
+        "host": re.escape(host),
+        "port": PORT,
+        "jdbc-uri": rf"jdbc:postgresql://{place}/{_ENCODED}\?user={_ENCODED}&password={_ENCODED}&sslmode=require",
+        "pgpass": rf"(?s){place}:\*:.*\n",
+    }
+    return bool(_database_in(value, host) if key == "uri" else re.fullmatch(patterns[key], value))
+
+
+def _database_in(uri: str, host: str) -> str:
+    """Return the database of a URI that has pgherd's form; otherwise an empty string."""
+    pattern = rf"postgresql://{_ENCODED}:{_ENCODED}@{re.escape(host)}:{PORT}/({_ENCODED})\?sslmode=require"
+    match = re.fullmatch(pattern, uri)
+    return unquote(match[1]) if match else ""
