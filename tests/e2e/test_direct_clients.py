@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ import pytest
 from clusters import SYNCHRONOUS, Cluster, example
 from example_clients import SQL, build
 from platforms import Platform, eventually
+from postgresql_server import free_port
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-direct-clients")]
 
@@ -26,10 +28,22 @@ WRITE_4_MB = "SELECT pg_logical_emit_message(true, 'test', repeat('x', 4000000))
 SERVER = "SELECT host(inet_server_addr())"
 
 
-def connect_settings(platform: Platform, cluster: Cluster, *options: str) -> dict[str, Any]:
+@contextmanager
+def pgherd_connect(platform: Platform, cluster: Cluster, *options: str) -> Iterator[dict[str, Any]]:
+    """Yield the printed settings. A tunnel stays open until the end of the block."""
     command = [sys.executable, "-m", "pgherd.cli", "-n", platform.api.namespace, "connect", cluster.name, "-o", "json"]
     environment = {**os.environ, "KUBECONFIG": str(platform.kubeconfig)}
-    return dict(json.loads(subprocess.check_output([*command, *options], env=environment, timeout=120)))
+    with subprocess.Popen([*command, *options], env=environment, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout is not None
+            yield json.loads("".join(takewhile(lambda line: line != "}\n", process.stdout)) + "}")
+        finally:
+            process.kill()
+
+
+def connect_settings(platform: Platform, cluster: Cluster, *options: str) -> dict[str, Any]:
+    with pgherd_connect(platform, cluster, *options) as settings:
+        return settings
 
 
 @contextmanager
@@ -78,6 +92,15 @@ def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, 
             eventually(lambda: two.condition("ReplicaService")["reason"] == "NoEndpoints", "the status reports it")
     assert set(first) == set(second) == {(before, False), (after, False)}
     eventually(two.healthy, "the previous primary is back")
+
+
+@pytest.mark.timeout(300)
+def test_with_a_tunnel_the_failover_strings_name_the_services(shared: Platform, two: Cluster) -> None:
+    with pgherd_connect(shared, two, "--port", str(free_port("127.0.0.1"))) as settings:
+        domain = f"{shared.api.namespace}.svc:5432"
+        assert f"@{two.name}.{domain},{two.name}-repl.{domain}/postgres?" in settings["failover URI"]
+        with psycopg.connect(settings["URI"], password=two.password("postgres")) as session:
+            assert session.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
 
 
 @pytest.mark.parametrize(("language", "form"), [("java", "failover JDBC"), ("go", "failover pgx")])

@@ -6,6 +6,7 @@ The tunnel looks up the primary for each connection, so clients that reconnect a
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -57,6 +58,7 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
             return
         server = await asyncio.start_server(partial(_serve, session, name, options.replica), "127.0.0.1", options.port)
         _tell(session, name, options, server.sockets[0].getsockname(), for_applications)
+        sys.stdout.flush()  # a script reads the settings while the tunnel is open
         output.note("the tunnel is open until Ctrl-C")
         async with server:
             await server.serve_forever()
