@@ -45,7 +45,7 @@ def condition(*members: One, **around: Any) -> str:
     facts = StatusFacts(
         cluster.observed, plan_cluster(cluster), len(members), previous={"PostgresClusterStatus": "Running"}
     )
-    found = next(one for one in derive_status(facts, "now")["conditions"] if one["type"] == "ReplicaService")
+    found = next(one for one in derive_status(facts, NOW.isoformat())["conditions"] if one["type"] == "ReplicaService")
     return f"{found['status']} {found['reason']}: {found['message']}"
 
 
