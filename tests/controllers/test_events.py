@@ -74,5 +74,7 @@ def test_an_unhealthy_member_is_reported_with_the_same_text() -> None:
     facts = StatusFacts(
         seen.observed, plan_cluster(seen), replica_count(seen.context), previous={"PostgresClusterStatus": "Running"}
     )
-    degraded = next(one for one in derive_status(facts, "now")["conditions"] if one["type"] == "Degraded")
+    degraded = next(
+        one for one in derive_status(facts, "2026-03-02T12:00:00Z")["conditions"] if one["type"] == "Degraded"
+    )
     assert sentence == degraded["message"]

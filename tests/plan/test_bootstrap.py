@@ -74,7 +74,9 @@ def test_the_condition_needs_action() -> None:
     statuses = []
     for one in (seen, late):
         made = plan([MUTE], patroni=SILENT)
-        previous = derive_status(StatusFacts(one.observed, made, replica_count(one.context), previous=previous), "now")
+        previous = derive_status(
+            StatusFacts(one.observed, made, replica_count(one.context), previous=previous), "2026-03-02T12:00:00Z"
+        )
         statuses.append(previous)
     assert same(*statuses)
     assert previous["PostgresClusterStatus"] == "Creating"

@@ -138,7 +138,7 @@ def test_a_replica_on_a_lost_node_is_distrusted_but_a_leader_is_trusted(unhealth
     account = StatusFacts(
         seen, plan_cluster(replace(made, observed=seen)), 2, previous={"PostgresClusterStatus": "Running"}
     )
-    conditions = {one["type"]: one for one in derive_status(account, "now")["conditions"]}
+    conditions = {one["type"]: one for one in derive_status(account, "2026-03-02T12:00:00Z")["conditions"]}
     assert [one.is_healthy for one in seen.instances] == healthy
     state = "" if healthy[unhealthy] else " is not healthy"
     assert (

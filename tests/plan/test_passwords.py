@@ -54,7 +54,7 @@ def test_a_refused_superuser_gets_the_password_of_the_secret_and_pods_restart_wi
         ROLLING_UPDATE_FLAG: "true",
         ROLLING_UPDATE_REASON: "it was started with another password of role postgres",
     }
-    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context)), "now")
+    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context)), "2026-03-02T12:00:00Z")
     assert "login refused" not in str(status)
 
 

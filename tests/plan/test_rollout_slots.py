@@ -92,7 +92,8 @@ def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
     assert {blocked.because for blocked in plan.blocked} == {FIRST}
     assert plan.wait is None, "it is woken when its turn comes"
     status = derive_status(
-        StatusFacts(waiting.observed, plan, len(members), previous={"PostgresClusterStatus": "Running"}), "now"
+        StatusFacts(waiting.observed, plan, len(members), previous={"PostgresClusterStatus": "Running"}),
+        "2026-03-02T12:00:00Z",
     )
     [progressing] = [condition for condition in status["conditions"] if condition["type"] == "Progressing"]
     assert progressing["reason"] == "OthersFirst"

@@ -110,7 +110,9 @@ def test_an_unusable_secret_is_a_condition_with_a_fix_and_the_cluster_runs() -> 
     seen = with_catalogs(make_cluster([LEADER], spec={"users": {"app": []}}, was={}, extra=[broken]), "app")
     made = plan_cluster(seen)
     previous = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
-    status = derive_status(StatusFacts(seen.observed, made, replica_count(seen.context), previous=previous), "now")
+    status = derive_status(
+        StatusFacts(seen.observed, made, replica_count(seen.context), previous=previous), "2026-03-02T12:00:00Z"
+    )
     (progress,) = [one for one in status["conditions"] if one["type"] == "Progressing"]
     assert progress["reason"] == "Blocked"
     assert "delete the Secret to generate a new one" in progress["message"]

@@ -40,5 +40,7 @@ def test_no_pod_loses_the_label_while_the_leader_is_unreachable() -> None:
 def test_the_condition_names_both() -> None:
     cluster = silent(make_cluster([OLD, LEADER]), "acid-demo-0")
     facts = StatusFacts(cluster.observed, plan_cluster(cluster), 2, previous={"PostgresClusterStatus": "Running"})
-    degraded = next(one for one in derive_status(facts, "now")["conditions"] if one["type"] == "Degraded")
+    degraded = next(
+        one for one in derive_status(facts, "2026-03-02T12:00:00Z")["conditions"] if one["type"] == "Degraded"
+    )
     assert degraded["message"] == "acid-demo-0 and acid-demo-1 each claim to be the primary"

@@ -111,7 +111,7 @@ def test_a_cluster_whose_upgrade_waits_runs() -> None:
     seen = make_cluster([LEADER, REPLICA], spec=of("18"), was=of("17"))
     previous: dict[str, Any] = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
     facts = StatusFacts(seen.observed, plan_cluster(seen), replica_count(seen.context), previous=previous)
-    status = derive_status(facts, "now")
+    status = derive_status(facts, "2026-03-02T12:00:00Z")
     assert status["PostgresClusterStatus"] == ClusterStatus.RUNNING
     (progressing,) = [one for one in status["conditions"] if one["type"] == "Progressing"]
     assert (progressing["status"], progressing["reason"], progressing["message"]) == ("True", "Blocked", HELD)
