@@ -39,6 +39,11 @@ def test_a_restricted_pod_with_any_user_id(api: ApiServer, postgres_root: Path, 
         assert container.exec("whoami") == "postgres"
         container.wait("patronictl shows the leader", lambda: "Leader" in container.exec("patronictl", "list"))
         assert (volume / "pgroot/data").stat().st_uid == 10001
+        scrape = (
+            "import os, urllib.request as r; print(r.urlopen(f'http://{os.environ[\"POD_IP\"]}:8080/metrics').read())"
+        )
+        container.wait("the sampler serves metrics", lambda: r"\npg_up 1" in container.exec("python3", "-c", scrape))
+        assert '"message"' in container.log.read_text(), "PostgreSQL's log is on the standard output, as JSON"
 
 
 @pytest.mark.parametrize("group", [0, 103])
