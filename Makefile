@@ -19,10 +19,11 @@ down: ## stop everything that `make up` started; the data stays
 
 test: ## run all checks and all tests except the long ones; needs no root
 	@hack/environment.sh development
-	@# In a fresh clone, compile the tests once during the checks. Otherwise each worker would compile them.
-	@{ [ -d tests/__pycache__ ] || $(BIN)/pytest --collect-only -q >/dev/null; } & \
-	$(MAKE) --no-print-directory check && wait
-	$(BIN)/pytest -n auto --dist loadgroup -m "not long" --durations 20 $(PYTEST_ARGS)
+	@# The checks run beside the tests and report last. In a fresh clone, the tests are compiled once for all workers.
+	@log=$$(mktemp); $(MAKE) --no-print-directory check >$$log 2>&1 & checks=$$!; failed=0; \
+	[ -d tests/__pycache__ ] || $(BIN)/pytest --collect-only -q >/dev/null; \
+	$(BIN)/pytest -n auto --dist loadgroup -m "not long" --durations 20 $(PYTEST_ARGS) || failed=1; \
+	wait $$checks || failed=1; cat $$log; rm $$log; exit $$failed
 
 test-long: check ## run the slow variants that `make test` omits
 	$(BIN)/pytest -n auto --dist loadgroup -m long $(PYTEST_ARGS)
