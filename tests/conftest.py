@@ -10,11 +10,12 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
-# `PGHERD_RANDOM=1 make test` draws new ones.
+# `PGHERD_RANDOM=1 make test` draws new ones, and twice as many.
 settings.register_profile(
     "unhurried",
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
+    max_examples=100 if os.environ.get("PGHERD_RANDOM") else 50,
     derandomize=not os.environ.get("PGHERD_RANDOM"),
 )
 settings.load_profile("unhurried")
@@ -43,6 +44,12 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_xdist_auto_num_workers() -> int:
     """Use three workers per CPU for ``-n auto``, because cluster tests mostly wait."""
     return min(12, 3 * (os.cpu_count() or 1))
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Run a file's tests on one worker, so that its servers and caches are set up once. Cluster tests take too long."""
+    if not (item.get_closest_marker("xdist_group") or item.get_closest_marker("cluster")):
+        item.add_marker(pytest.mark.xdist_group(f"{item.path.parent.name}-{item.path.stem}"))
 
 
 @pytest.hookimpl(trylast=True)

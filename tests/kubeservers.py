@@ -34,6 +34,8 @@ from system_processes import signal_all
 DEADLINE = 120.0
 """Deadline in seconds. It is generous because the machine may be slow."""
 TOKEN = "envtest-admin"
+GO = {"GOGC": "400", "GOMAXPROCS": "1"}
+"""Makes Go programs spend less CPU on garbage collection and idle threads."""
 
 
 def eventually(check: Callable[[], Any], what: str, seconds: float = DEADLINE) -> Any:
@@ -238,6 +240,8 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
         binary("etcd"),
         f"--data-dir={folder / 'etcd'}",
         "--unsafe-no-fsync",
+        "--heartbeat-interval=500",
+        "--election-timeout=2500",
         f"--listen-client-urls={etcd_url}",
         f"--advertise-client-urls={etcd_url}",
         f"--listen-peer-urls={peer_url}",
@@ -257,13 +261,16 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
         "--authorization-mode=Node,RBAC",
         f"--token-auth-file={tokens}",
         "--allow-privileged",
+        "--enable-priority-and-fairness=false",
         "--disable-admission-plugins=DefaultTolerationSeconds,Priority,ServiceAccount,StorageObjectInUseProtection",
         *flags,
     ]
     pids = []
     for name, command in (("etcd", etcd), ("apiserver", server)):
         with (folder / f"{name}.log").open("w") as log:
-            pids.append(subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True).pid)
+            pids.append(
+                subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | GO, start_new_session=True).pid
+            )
     url = f"https://{address}:{port}"
     pool = urllib3.PoolManager(timeout=10, cert_reqs=ssl.CERT_NONE)
 

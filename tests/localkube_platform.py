@@ -9,7 +9,6 @@ import secrets
 import shutil
 import signal
 import sys
-import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,6 +24,7 @@ from pgherd.cli.local import home as local_home
 from platforms import CONFIGURATION, Platform, merged, operator_environment
 from postgresql_server import binaries, free_port
 from reference_role import refused
+from scratch import scratch_folder
 from system_processes import Kept, Process, command_lines
 
 IMAGE = f"{local_home.IMAGE}:test"
@@ -107,7 +107,7 @@ def platform(
     """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
     # Adopt the pods of a killed localkube, so that they do not remain as zombies.
     ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)
-    home = Path(tempfile.mkdtemp(prefix="pgh-", dir="/var/tmp"))
+    home = scratch_folder("pgh-", disk="/var/tmp")
     home.chmod(0o755)
     address = "127.0.0.1"
     port = free_port(address)

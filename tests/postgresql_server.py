@@ -16,6 +16,7 @@ from pathlib import Path
 from localkube.node.packages import ensure_postgresql
 from pgherd.facts.secret import Secret
 from pgherd.postgres.connection import Address
+from scratch import scratch_folder
 
 SUPERUSER_PASSWORD = Secret("a superuser's password, with 'quotes' and \\")
 START_SECONDS = 120
@@ -77,7 +78,7 @@ def running_server(
     """
     programs = binaries(major) / "bin"
     # pytest's own folder is not accessible to other users.
-    folder = Path(tempfile.mkdtemp(prefix="pgherd-postgresql-"))
+    folder = scratch_folder("pgherd-postgresql-")
     try:
         folder.chmod(0o755)
         data = folder / "data"

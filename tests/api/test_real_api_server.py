@@ -138,11 +138,12 @@ def refused(configuration: dict[str, Any]) -> list[str]:
     return []
 
 
-def test_the_server_agrees_about_every_option(server: KubeServer) -> None:
+@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.long)])
+def test_the_server_agrees_about_every_option(server: KubeServer, step: int) -> None:
     """The models reject all that the server rejects, plus only what also stops the Zalando operator."""
     differing = []
     for index, configuration in enumerate(configurations()):
-        if index % 2:
+        if index % step:
             continue
         document = {"kind": "OperatorConfiguration", "metadata": {"name": "test"}, "configuration": configuration}
         answer = create(server, "operatorconfigurations", document)

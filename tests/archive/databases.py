@@ -9,7 +9,6 @@ import os
 import shlex
 import shutil
 import subprocess
-import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -21,6 +20,7 @@ import psycopg
 
 from pgarchive.archive import Archive, open_archive
 from postgresql_server import binaries
+from scratch import scratch_folder
 
 START_SECONDS = 240
 # PostgreSQL refuses to run as root. In a user namespace it runs as another user, with root's file access.
@@ -107,7 +107,7 @@ class Database:
 @contextmanager
 def place(major: int) -> Iterator[Database]:
     """An empty folder for a server, with a short path because of its socket."""
-    folder = Path(tempfile.mkdtemp(prefix="pga-"))
+    folder = scratch_folder("pga-")
     try:
         yield Database(major, folder)
     finally:

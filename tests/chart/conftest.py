@@ -14,6 +14,7 @@ import yaml
 
 from api.scripts import ROOT, program
 from kubectl import kubectl_path
+from kubeservers import GO
 
 __all__ = ["kubectl_path"]
 
@@ -29,7 +30,7 @@ class Helm:
     kubeconfig: Path | None = None
 
     def __call__(self, *words: str, fails: bool = False) -> str:
-        environment = {"PATH": os.environ["PATH"], "HOME": str(self.home)}
+        environment = {"PATH": os.environ["PATH"], "HOME": str(self.home), **GO}
         at = ["--kubeconfig", str(self.kubeconfig)] if self.kubeconfig else []
         done = subprocess.run(
             [str(self.binary), *words, *at], capture_output=True, text=True, timeout=300, env=environment, check=False

@@ -139,6 +139,7 @@ def warned(said: str) -> None:
     assert said.count("WARNING") == 1, said
 
 
+@pytest.mark.long
 def test_the_script_names_another_operator_for_the_same_clusters(script: Script, others: None) -> None:
     warned(script("install")[1])
 

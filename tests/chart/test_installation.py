@@ -336,6 +336,7 @@ def test_registration_without_permission_is_logged_and_not_fatal(at: Audited, he
     assert "pgherd crd | kubectl apply --server-side -f -" in log.read_text()
 
 
+@pytest.mark.long  # tests/server covers controller IDs
 def test_two_releases_in_one_namespace_manage_separate_clusters(at: Audited, helm: Helm, tmp_path: Path) -> None:
     """The controller ID assigns each cluster. Each ID has its own Lease, so both operators lead."""
     values = {"controllerID.create": True}

@@ -201,6 +201,7 @@ ZALANDO_CONFIG_MAP = {
 }
 
 
+@pytest.mark.long
 def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) -> None:
     """A ConfigMap and a ClusterRole that belong to no release. The Zalando operator is scaled to zero."""
     helm = Helm(helm_path, tmp_path, at.server.kubeconfig)

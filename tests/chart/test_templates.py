@@ -33,6 +33,7 @@ def test_lint(helm: Helm) -> None:
     helm("lint", "--strict", str(CHART))
 
 
+@pytest.mark.long  # the next test validates the same variants
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_lint_with_values(helm: Helm, variant: str) -> None:
     helm("lint", "--strict", str(CHART), *helm.given(VARIANTS[variant]))

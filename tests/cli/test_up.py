@@ -10,7 +10,6 @@ import secrets
 import shutil
 import signal
 import sys
-import tempfile
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,6 +23,7 @@ from cli.servers import Ended, pgherd
 from localkube.supervisor import status as services
 from pgherd.cli.local.processes import build_of
 from postgresql_server import binaries
+from scratch import scratch_folder
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("cluster")]
 
@@ -82,7 +82,7 @@ class Machine:
 @pytest.fixture
 async def machine() -> AsyncIterator[Machine]:
     # Not under pytest's folder: pytest closes it to other users, and under root the pods run as another user.
-    home = Path(tempfile.mkdtemp(prefix="up-"))
+    home = scratch_folder("up-")
     home.chmod(0o755)
     machine = Machine(home, f"127.{2 + secrets.randbelow(60)}.{secrets.randbelow(256)}.0/24")
     try:

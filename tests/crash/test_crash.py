@@ -22,6 +22,8 @@ EVERYTHING = os.environ.get("PGHERD_CRASH") == "all"
 INTERRUPTIONS = ("dies before", "dies after", "cut before", "cut after", "409", "429", "500", "503")
 FEW = {"dies before": 1, "dies after": 1}
 """The number of calls per scenario at which an ordinary run injects a fault."""
+HARMLESS = {"annotations", "certificate", "new user", "scale with a pooler", "grow"}
+"""Scenarios that remove and restart no member."""
 
 pytestmark = pytest.mark.timeout(3600)
 
@@ -64,7 +66,9 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
 
 
 @pytest.mark.parametrize("kinds", [(what,) for what in INTERRUPTIONS] if EVERYTHING else [tuple(FEW)], ids=", ".join)
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.long) if name in HARMLESS else name for name in SCENARIOS]
+)
 async def test_interrupted_anywhere(platform: Stage, name: str, kinds: tuple[str, ...]) -> None:
     """Each interrupted run ends like the uninterrupted one, which all kinds of interruption share."""
     scenario = SCENARIOS[name]

@@ -113,6 +113,7 @@ def test_the_server_refuses_an_invalid_manifest(kubernetes_server: KubeServer) -
     assert apply(kubernetes_server, {**service, "spec": spec}, "desired-variations", dry=True).code == 422
 
 
+@pytest.mark.long  # tests/kube/test_ownership.py covers every kind
 def test_the_server_agrees_about_our_field_ownership(kubernetes_server: KubeServer) -> None:
     """Otherwise a resync would apply such an object again and again (see :mod:`pgherd.facts.fingerprint`)."""
     create_namespace(kubernetes_server, "desired-owned")

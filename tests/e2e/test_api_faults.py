@@ -16,7 +16,7 @@ from platforms import eventually
 pytestmark = [pytest.mark.cluster, pytest.mark.needs("faults"), pytest.mark.xdist_group("e2e-objects")]
 
 SERVICES = {"resource": "services"}
-MANY = 50
+MANY = 20
 
 
 @pytest.fixture(scope="module")

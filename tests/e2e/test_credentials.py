@@ -14,6 +14,7 @@ from platforms import Platform, eventually
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-credentials")]
 
 
+@pytest.mark.long  # tests/crash/test_rotation.py changes this password on a real server
 def test_the_superuser_secret_is_deleted_and_then_edited(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(numberOfInstances=2)
     cluster.wait_settled(members=2)

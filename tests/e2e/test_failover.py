@@ -107,7 +107,7 @@ def standing_still(shared: Platform, pod: str) -> Iterator[None]:
 @pytest.mark.parametrize(
     "victims",
     [
-        # tests/localkube/node/test_patroni.py proves the same for Patroni alone.
+        # tests/instance/test_pods.py proves the same for Patroni alone.
         pytest.param(("pgherd_instance.patroni",), marks=pytest.mark.long),
         ("pgherd_instance.patroni", "pgherd_instance.supervise"),
     ],

@@ -38,12 +38,12 @@ FEW: Mapping[str, Mapping[str, Any]] = {
         **parameters(work_mem="7MB"),
     },
     "a parameter that needs restarts": parameters(work_mem="7MB", max_locks_per_transaction="77"),
+}
+MORE: Mapping[str, Mapping[str, Any]] = {
     "more memory, and a member more": {
         "numberOfInstances": 3,
         "resources": {"requests": {"cpu": "10m", "memory": "100Mi"}, "limits": {"cpu": "1", "memory": "777Mi"}},
     },
-}
-MORE: Mapping[str, Mapping[str, Any]] = {
     "fewer members": {"numberOfInstances": 1},
     "a restart of the only member": parameters(max_locks_per_transaction="77", shared_buffers="40MB"),
     "the only member is recreated": {"env": [{"name": "COLOUR", "value": "blue"}]},

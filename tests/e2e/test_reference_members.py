@@ -65,6 +65,7 @@ def test_settings_reach_patroni_without_new_pods(
     assert pair.uids() == pods
 
 
+@pytest.mark.long  # test_life.py has a rolling update
 def test_a_flag_on_the_primary_pod(pair: Cluster) -> None:
     """The primary switches over and is recreated."""
     before, primary = pair.uids(), pair.primary()

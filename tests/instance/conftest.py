@@ -1,14 +1,13 @@
 from __future__ import annotations
 
 import shutil
-import tempfile
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from instance import api_server
 from instance.pods import Pods, running
+from scratch import scratch_folder
 
 
 @pytest.fixture(scope="module")
@@ -16,7 +15,7 @@ def api(request: pytest.FixtureRequest) -> Iterator[api_server.ApiServer]:
     """localkube, unless the test asks for another function of ``api_server``."""
     kind = getattr(request, "param", "localkube")
     # The pods' user must read the kubeconfig, and cannot enter pytest's own folder.
-    folder = Path(tempfile.mkdtemp(prefix="pgi-api-"))
+    folder = scratch_folder("pgi-api-")
     folder.chmod(0o755)
     try:
         with getattr(api_server, kind)(folder) as api:

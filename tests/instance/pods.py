@@ -12,7 +12,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -26,6 +25,7 @@ from localkube.node.sandbox import Sandbox, probe
 from pauses import pauses
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
 from postgresql_server import binaries
+from scratch import scratch_folder
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 ELSEWHERE = "192.0.2.7"
@@ -139,16 +139,16 @@ class Pod:
         return result.stdout.strip()
 
     def begin(self, *command: str) -> subprocess.Popen[bytes]:
-        """Start a command like :meth:`run`, without waiting for it."""
-        quiet = subprocess.DEVNULL
-        return subprocess.Popen(
-            [*self.sandbox.become, "/usr/bin/env", *command],
-            env=self.environment(),
-            cwd=self.root,
-            stdin=quiet,
-            stdout=quiet,
-            stderr=quiet,
-        )
+        """Start a command like :meth:`run`, without waiting for it. Its error output goes to the pod's log."""
+        with self.log_file.open("ab") as log:
+            return subprocess.Popen(
+                [*self.sandbox.become, "/usr/bin/env", *command],
+                env=self.environment(),
+                cwd=self.root,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=log,
+            )
 
     def sql(self, *statements: str) -> str:
         """Run SQL with the pod's own psql and its default connection settings."""
@@ -302,7 +302,7 @@ class Pods:
 
 @contextlib.contextmanager
 def running(api: ApiServer) -> Iterator[Pods]:
-    folder = Path(tempfile.mkdtemp(prefix="pgi-"))
+    folder = scratch_folder("pgi-")
     made: list[Pod] = []
     try:
         folder.chmod(0o755)

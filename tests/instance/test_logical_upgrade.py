@@ -37,6 +37,7 @@ from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade.follow import takes_copy
 from pgherd_instance.upgrade.lock import COPY
 from pgherd_instance.upgrade.place import Place
+from pgherd_instance.upgrade.stop import HELD
 from postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -95,6 +96,9 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
         pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
     assert upgrade(first, 2, "--go") == ""
+    # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
+    wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("ready", "run"), *made)
+    first.run("touch", str(first.data.with_name("upgrade") / HELD))
 
 
 def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
@@ -108,8 +112,10 @@ def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
     assert (place.data / "rows").exists()
 
 
-def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
-    made = cluster(pods, "beside", 2, **pods.archive("beside"), SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+@pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
+def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
+    scope = "beside-twice" if again else "beside"
+    made = cluster(pods, scope, 2, **pods.archive(scope), SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
     first, second = made
     first.sql(
         "CREATE TABLE written (id serial PRIMARY KEY)",
@@ -153,6 +159,9 @@ def test_a_new_version_follows_and_takes_over(pods: Pods) -> None:
     for pod in made:
         upgrade(pod, 2, "--confirm")
     assert not kept.exists()
+    if not again:
+        archives(first)
+        return
 
     follow_and_take_over(pods, made)
     wait("the new version serves again", lambda: serves(first, TARGET), *made)

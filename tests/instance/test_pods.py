@@ -60,7 +60,8 @@ def schema(pod: Pod) -> list[str]:
     return [line for line in dump.splitlines() if not line.startswith(("--", "\\restrict", "\\unrestrict"))]
 
 
-@pytest.mark.parametrize("mode", ["configmaps", pytest.param("endpoints", marks=pytest.mark.long)])
+@pytest.mark.long  # tests/patroni runs Patroni on a real API server
+@pytest.mark.parametrize("mode", ["configmaps", "endpoints"])
 @pytest.mark.parametrize("api", ["kube_apiserver"], indirect=True)
 def test_a_real_api_server(pods: Pods, mode: str) -> None:
     variables = {"KUBERNETES_USE_CONFIGMAPS": "true"} if mode == "configmaps" else {}

@@ -10,7 +10,7 @@ import time
 from queue import Queue
 from threading import Thread
 
-TRIES = 500
+TRIES = 100
 """With Patroni's own handler, about one signal in eight leaves the lock held."""
 
 

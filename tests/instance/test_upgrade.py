@@ -106,12 +106,14 @@ def test_migrated_statistics_are_not_replaced_by_worse_ones() -> None:
     assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
 
 
-def test_upgrade_and_rollback(pods: Pods) -> None:
+@pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
+def test_upgrade_and_rollback(pods: Pods, again: bool) -> None:
     """One replica joins by links, and the other keeps the previous data. After writes, the store points to it again.
 
     The second upgrade finds an archive with the WAL of the first one.
     """
-    first, second, third = made = cluster(pods, "up", 3, **pods.archive("up"))
+    scope = "up-twice" if again else "up"
+    first, second, third = made = cluster(pods, scope, 3, **pods.archive(scope))
     assert "expected 2 members, found 3" in upgrade(first, 2)
     first.sql("CREATE TABLE held (id int, kind regproc)")
     assert "ALTER TABLE" in upgrade(first, 3, "--check")
@@ -135,16 +137,21 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     kept = report(pods, third, "former-data")
     assert kept["version"] == str(SOURCE)
     # The last running leader left a failsafe list without the other members, so none of them could lead.
-    pods.api.call("PATCH", "configmaps/up-leader", {"metadata": {"annotations": {"failsafe": '{"up-0":""}'}}})
+    pods.api.call(
+        "PATCH", f"configmaps/{scope}-leader", {"metadata": {"annotations": {"failsafe": json.dumps({first.name: ""})}}}
+    )
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
-    pods.api.call("PATCH", "configmaps/up-config", annotations)
+    pods.api.call("PATCH", f"configmaps/{scope}-config", annotations)
     wait("the previous version serves", lambda: serves(third, SOURCE), *made)
-    assert "failsafe" not in pods.api.call("GET", "configmaps/up-leader")["metadata"]["annotations"]
+    assert "failsafe" not in pods.api.call("GET", f"configmaps/{scope}-leader")["metadata"]["annotations"]
     for replica in (first, second):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, SOURCE), *made)
     is_sound(third, SOURCE)
     assert third.sql("SELECT count(*) FROM before WHERE word LIKE '%!'") == "0"
     assert (first.data.with_name(f"data_{TARGET}") / "PG_VERSION").read_text().strip() == str(TARGET)
+    if not again:
+        archives(third)
+        return
 
     for pod in made:
         upgrade(pod, 3, "--confirm")

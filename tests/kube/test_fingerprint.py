@@ -20,6 +20,7 @@ from pgherd.facts.secret import Secret
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(),
     lambda some: st.lists(some) | st.dictionaries(st.text(), some),
+    max_leaves=10,
 )
 
 

@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 import yaml
 
 from kube_scenarios import POD_SPEC
@@ -26,6 +27,13 @@ STATEFUL_SET: dict[str, Any] = {
         },
     },
 }
+
+
+@pytest.fixture(scope="module", params=["localkube", pytest.param("kubernetes", marks=pytest.mark.long)])
+def kube(request: pytest.FixtureRequest) -> KubeServer:
+    """The runs on a real API server check only the expectations of these tests."""
+    server: KubeServer = request.getfixturevalue(f"{request.param}_server")
+    return server
 
 
 def test_apply_three_ways(kubectl: Kubectl) -> None:

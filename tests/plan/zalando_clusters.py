@@ -110,7 +110,7 @@ class ZalandoCluster:
 
 def stored(example: str) -> Objects:
     files = sorted((ROOT / "takeover" / example).glob("*.yaml"))
-    bodies = [yaml.safe_load(file.read_text(encoding="utf-8")) for file in files]
+    bodies = [yaml.load(file.read_bytes(), yaml.CSafeLoader) for file in files]
     return {f"{body['kind']}/{body['metadata']['name']}": body for body in bodies}
 
 

@@ -9,12 +9,16 @@ import pytest
 from pgherd.postgres.connection import Connection, connect
 from postgresql_server import Server, running_server
 
-MAJORS = (14, 16, 18)
+MAJORS = {14: [], 16: [pytest.mark.long], 18: []}
+"""Versions with their marks. `make test` uses the oldest and the newest."""
 
 
 @pytest.fixture(
     scope="session",
-    params=[pytest.param(major, id=f"pg{major}", marks=pytest.mark.xdist_group(f"pg{major}")) for major in MAJORS],
+    params=[
+        pytest.param(major, id=f"pg{major}", marks=[pytest.mark.xdist_group(f"pg{major}"), *marks])
+        for major, marks in MAJORS.items()
+    ],
 )
 def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     with running_server(request.param, {"shared_preload_libraries": "pg_stat_statements"}) as server:

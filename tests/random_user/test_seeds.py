@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
     ("seed", "steps"),
     [
         (29, "hibernate restore wake"),
-        (20, "add-standby promote-and-demote switch-clusters refused-demotion"),
+        pytest.param(20, "add-standby promote-and-demote switch-clusters refused-demotion", marks=pytest.mark.long),
         pytest.param(2, "upgrade back-and-upgrade-again", marks=pytest.mark.long),
         pytest.param(14, "upgrade-logically switchover back", marks=pytest.mark.long),
         pytest.param(12, "switchover hibernate wake", marks=pytest.mark.long),

@@ -99,7 +99,7 @@ def stamp(ago: float = 0) -> str:
     return (datetime.now(UTC) - timedelta(seconds=ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-@pytest.fixture(params=["localkube", "kubernetes"])
+@pytest.fixture(params=["localkube", pytest.param("kubernetes", marks=pytest.mark.long)])
 def place(request: pytest.FixtureRequest) -> Iterator[Place]:
     kube: KubeServer = request.getfixturevalue(f"{request.param}_controllers")
     name = f"t-{uuid.uuid4().hex[:10]}"

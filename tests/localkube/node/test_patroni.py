@@ -13,7 +13,8 @@ from local_machine import LocalMachine, local_machine
 from localkube.api import Object
 from localkube.node import processes
 
-pytestmark = pytest.mark.cluster
+# tests/e2e covers both guarantees: test_failover.py and test_crashes.py.
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
 LABELS = {"application": "patroni", "cluster-name": "demo"}
 
 
@@ -134,9 +135,7 @@ def pod_processes(machine: LocalMachine, pod: str) -> set[int]:
     return processes.members(machine.container(pod)["containerID"].removeprefix("localkube://"))
 
 
-@pytest.mark.parametrize(
-    "namespaces", [pytest.param(True, id="pid-namespace"), pytest.param(False, id="sub-reaper", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("namespaces", [pytest.param(True, id="pid-namespace"), pytest.param(False, id="sub-reaper")])
 async def test_patroni_dies_and_no_postmaster_stays(namespaces: bool) -> None:
     async with local_machine(namespaces=namespaces) as machine:
         first = await start(machine)

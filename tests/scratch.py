@@ -1,0 +1,32 @@
+"""Temporary folders for servers that tests start."""
+
+from __future__ import annotations
+
+import functools
+import os
+import tempfile
+from pathlib import Path
+
+MEMORY = "/dev/shm"
+NEEDED = 8 << 30
+"""Free bytes below which the disk is used."""
+
+
+def scratch_folder(prefix: str, disk: str | None = None) -> Path:
+    """Create a folder in memory if possible, else under ``disk`` or the default temporary directory.
+
+    Tests kill processes and never cut the power, so disk writes would only cost time. Benchmarks and the soak test
+    always use the disk.
+    """
+    in_memory = "PYTEST_VERSION" in os.environ and _memory_is_usable()
+    return Path(tempfile.mkdtemp(prefix=prefix, dir=MEMORY if in_memory else disk))
+
+
+@functools.cache
+def _memory_is_usable() -> bool:
+    """True if there is enough space, and pods may run their scripts there."""
+    try:
+        state = os.statvfs(MEMORY)
+    except OSError:
+        return False
+    return state.f_bavail * state.f_frsize >= NEEDED and not state.f_flag & (os.ST_NOEXEC | os.ST_RDONLY)
