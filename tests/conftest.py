@@ -36,7 +36,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", "needs(*capabilities): runs only on platforms that offer these (tests/platforms.py)"
     )
-    config.addinivalue_line("markers", "long: is slow and protects no data; `make test-long` runs it")
+    config.addinivalue_line("markers", "long: is slow and not essential; `make test-long` runs it")
     config.addinivalue_line("markers", "disruptive: on a real cluster it stops shared nodes or the API server")
 
 

@@ -178,10 +178,10 @@ class Platform(ABC):
     def lasting_pids(self, pod: str) -> dict[int, str]:
         """Return the processes that last as long as the pod: supervisor, Patroni and postmaster.
 
-        Workers are short-lived, and the sampler starts later than the pod.
+        Workers and callbacks are short-lived, and the sampler starts later than the pod.
         """
         lasting = ("pgherd_instance", "pgherd_pooler", "/patroni", "patroni.", " -D ")
-        found = {pid: line for pid, line in self.pids(pod).items() if "pgherd_instance sampler" not in line}
+        found = {pid: line for pid, line in self.pids(pod).items() if "-m pgherd_instance " not in line}
         return {pid: line for pid, line in found.items() if any(word in line for word in lasting)}
 
     def kill_pod(self, pod: str) -> None:

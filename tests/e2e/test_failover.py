@@ -66,7 +66,7 @@ def test_primary_is_lost_for_long(shared: Platform, lasting: Callable[..., list[
             loss.writer.progress()
             assert loss.writer.lost() == set()
             assert loss.cluster.primary() == loss.heir
-            assert loss.cluster.ask("SELECT timeline_id FROM pg_control_checkpoint()") > loss.timeline
+            eventually(loss.has_new_timeline, "the checkpoint after the promotion has finished")
             eventually(loss.is_told, "the history tells of the failover")
     assert first.sampler.two_primaries() == []
 
@@ -88,6 +88,9 @@ class _Loss:
 
     def __exit__(self, *_: object) -> None:
         self._both.close()
+
+    def has_new_timeline(self) -> bool:
+        return bool(self.cluster.ask("SELECT timeline_id FROM pg_control_checkpoint()") > self.timeline)
 
     def is_told(self) -> bool:
         causes = [cause for entry in self.cluster.history() for cause in entry.causes]

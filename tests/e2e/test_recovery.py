@@ -152,6 +152,7 @@ def goes_by_itself(archived: Platform, running: Cluster, observe: Cluster) -> No
     for cluster in (running, observe):
         archived.api.merge(cluster.path, {"metadata": {"annotations": {UNTIL: soon}}})
     eventually(lambda: archived.api.find(observe.path) is None, "the look is gone")
+    eventually(lambda: not observe.children("persistentvolumeclaims"), "its volume is deleted")
     claims = archived.api.get(f"{archived.core}/persistentvolumeclaims")["items"]
     assert [claim["metadata"]["name"] for claim in claims] == [f"pgdata-{running.name}-0"]
     eventually(

@@ -26,6 +26,7 @@ from pauses import pauses
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
 from postgresql_server import binaries
 from scratch import scratch_folder
+from system_processes import command_lines
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 ELSEWHERE = "192.0.2.7"
@@ -185,6 +186,10 @@ class Pod:
 
     def processes(self) -> set[int]:
         return processes.members(self.mark, [self.root])
+
+    def running(self, text: str) -> set[int]:
+        """Return the processes whose command line contains this text."""
+        return {pid for pid, line in command_lines(list(self.processes())).items() if text in line}
 
     def remains(self) -> str:
         """List the running processes: PID, state, parent, wait channel and command.

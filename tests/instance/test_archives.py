@@ -65,7 +65,7 @@ def source(pods: Pods, folder: Path) -> Pod:
 
 def archivers(pod: Pod) -> set[int]:
     """Return the PIDs of the pod's archiver. There is at most one."""
-    return {pid for pid in pod.processes() if b"\0archiver\0" in Path(f"/proc/{pid}/cmdline").read_bytes()}
+    return pod.running(f" archiver {pod.data}")
 
 
 def test_wal_is_archived_with_the_archiver_and_without(folder: Path, source: Pod) -> None:

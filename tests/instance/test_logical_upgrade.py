@@ -97,7 +97,7 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
     assert upgrade(first, 2, "--go") == ""
     # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
-    wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("ready", "run"), *made)
+    wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("check", "ready", "run"), *made)
     first.run("touch", str(first.data.with_name("upgrade") / HELD))
 
 

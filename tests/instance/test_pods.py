@@ -236,7 +236,7 @@ def test_nothing_is_left_when_a_process_is_killed(pods: Pods, victim: str) -> No
 def patroni_process(pod: Pod) -> int:
     assert pod.process is not None
     children = Path(f"/proc/{pod.process.pid}/task/{pod.process.pid}/children").read_text().split()
-    return next(int(pid) for pid in children if b"patroni\0" in Path(f"/proc/{pid}/cmdline").read_bytes())
+    return next(pid for pid in map(int, children) if pid in pod.running("pgherd_instance.patroni"))
 
 
 def test_a_deep_directory_a_changed_certificate_and_settings_of_the_user(pods: Pods) -> None:

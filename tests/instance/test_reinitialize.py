@@ -18,8 +18,8 @@ from instance.test_pods import two_members
 pytestmark = pytest.mark.cluster
 
 
-def process(pod: Pod, name: bytes) -> int:
-    return next(pid for pid in pod.processes() if name in Path(f"/proc/{pid}/cmdline").read_bytes())
+def wal_receiver(pod: Pod) -> int:
+    return int(wait("the WAL receiver runs", lambda: pod.running("walreceiver"), pod).pop())
 
 
 def timeline(pod: Pod) -> str:
@@ -33,7 +33,7 @@ def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     wait("the table is everywhere", lambda: second.sql("SELECT count(*) FROM rows") == "0", second)
 
     if parents == "different":
-        receiver = process(second, b"walreceiver")
+        receiver = wal_receiver(second)
         os.kill(receiver, signal.SIGSTOP)
         first.sql("INSERT INTO rows VALUES ('first')")
         first.end()
@@ -88,7 +88,7 @@ def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
         wait("the first leads", first.is_primary, first)
         second.start()
         wait("the second streams", second.is_streaming, first, second)
-        receiver = process(second, b"walreceiver")
+        receiver = wal_receiver(second)
         os.kill(receiver, signal.SIGSTOP)
         first.sql("CREATE TABLE lost (id int)")
         needed = first.data / "pg_wal" / first.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")

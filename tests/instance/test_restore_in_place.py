@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from instance.pods import Pod, Pods, wait
-from instance.test_upgrade import dying, everything, report, restarted
+from instance.test_upgrade import archives, dying, everything, report, restarted
 from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.choose import all_windows
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
@@ -43,18 +43,7 @@ def spoiled(pod: Pod) -> str:
     pod.sql("CREATE TABLE kept AS SELECT generate_series(1, 20000) AS id")
     moment = pod.sql("SELECT to_json(clock_timestamp())").strip('"')
     pod.sql("DELETE FROM kept", "CREATE TABLE later AS SELECT 1 AS n")
-    pod.sql("SELECT pg_switch_wal()")
-    wait(
-        "it is archived",
-        lambda: (
-            pod.sql(
-                "SELECT last_archived_wal = pg_walfile_name(pg_current_wal_lsn() - 16777216)"
-                " OR last_archived_time > now() - interval '1 s' FROM pg_stat_archiver"
-            )
-            == "t"
-        ),
-        pod,
-    )
+    archives(pod)
     return moment
 
 
