@@ -116,6 +116,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
     eventually(two.healthy, "both members are healthy")
 
 
+@pytest.mark.long
 def test_pages_fit_a_phone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:
     cluster = f"/clusters/{two.api.namespace}/{two.name}"
     page = visitor.open("/", java_script_enabled=False, viewport=SMALLEST)
