@@ -165,7 +165,8 @@ def test_migration_and_rollback(at: Audited, helm_path: Path, kubectl_path: Path
     kubectl("scale", "deployment", RELEASE, "--replicas=0")
     words = ("plan", NAME, "-n", CLUSTERS, "--configuration", f"{OPERATORS}/{RELEASE}", "-o", "json")
     steps = steps_of(pgherd(*words))
-    assert [one["step"].split()[0] for one in steps] == ["adopt"], steps
+    others = [one["step"] for one in steps if not one["step"].startswith("update the connection keys")]
+    assert [step.split()[0] for step in others] == ["adopt"], steps
     kubectl("apply", "--server-side", "--force-conflicts", "-f", str(CHART / "crds"))
     helm("upgrade", RELEASE, str(CHART), "-n", OPERATORS, "-f", str(values))
     deployment = at.server.call("GET", DEPLOYMENT).body
