@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import ast
 import gc
 import os
 import signal
+import sys
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -29,6 +32,21 @@ UMASK = 0o022
 """Set after the collection, because importing Patroni restricts it. Servers under other users must read our files."""
 
 
+def _parse_without_collecting(*arguments: Any, _parse: Any = ast.parse, **options: Any) -> Any:
+    """Before Python 3.11.5, parsing fails if a finalizer formats a traceback meanwhile. Hypothesis parses lambdas."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        return _parse(*arguments, **options)
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+if sys.version_info < (3, 11, 5):
+    ast.parse = _parse_without_collecting
+
+
 def pytest_configure(config: pytest.Config) -> None:
     # pytest-xdist would order the groups by their number of tests, which says little about their duration.
     config.option.loadscopereorder = False
@@ -48,7 +66,8 @@ def pytest_xdist_auto_num_workers() -> int:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Run a file's tests on one worker, so that its servers and caches are set up once. Cluster tests take too long."""
-    if not (item.get_closest_marker("xdist_group") or item.get_closest_marker("cluster")):
+    is_placed = item.get_closest_marker("xdist_group") or item.get_closest_marker("cluster")
+    if item.config.pluginmanager.hasplugin("xdist") and not is_placed:
         item.add_marker(pytest.mark.xdist_group(f"{item.path.parent.name}-{item.path.stem}"))
 
 
