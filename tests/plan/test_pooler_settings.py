@@ -47,6 +47,10 @@ def test_a_new_pod_is_configured_without_a_visible_change() -> None:
     assert changes(reporting(STARTED, patroni="no pod runs")) == [{WRITABLE: "true", DRAIN: "30"}]
 
 
+def test_hibernation_does_not_wait_for_clients() -> None:
+    assert changes(reporting(CONFIGURED, spec={**POOLED, "hibernated": True}, was=POOLED)) == [{DRAIN: "0"}]
+
+
 def test_a_sidecar_does_not_drain() -> None:
     sidecar = {**POOLED, "connectionPooler": {"sidecar": True, "maxDBConnections": 24}}
     assert changes(reporting(STARTED, port=GATE_BESIDE_PATRONI, spec=sidecar)) == [{WRITABLE: "true"}]

@@ -125,7 +125,7 @@ def _writable(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, str]
 def _of_own_pod(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, str]:
     """A sidecar has none of these: it gets its sizes with the database pod, and must not delay that pod's end."""
     ctx = cluster.context
-    drain = {DRAIN: str(min(LONGEST_DRAIN, grace_period(ctx) // 2))}
+    drain = {DRAIN: str(0 if cluster.postgresql.spec.hibernated else min(LONGEST_DRAIN, grace_period(ctx) // 2))}
     if runs_beside_postgresql(ctx):
         return drain
     template = desired_pooler_deployment(ctx, role)["spec"]["template"]
