@@ -106,13 +106,12 @@ def test_migrated_statistics_are_not_replaced_by_worse_ones() -> None:
     assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
 
 
-@pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
-def test_upgrade_and_rollback(pods: Pods, again: bool) -> None:
+def test_upgrade_and_rollback(pods: Pods) -> None:
     """One replica joins by links, and the other keeps the previous data. After writes, the store points to it again.
 
     The second upgrade finds an archive with the WAL of the first one.
     """
-    scope = "up-twice" if again else "up"
+    scope = "up"
     first, second, third = made = cluster(pods, scope, 3, **pods.archive(scope))
     assert "expected 2 members, found 3" in upgrade(first, 2)
     first.sql("CREATE TABLE held (id int, kind regproc)")
@@ -149,9 +148,6 @@ def test_upgrade_and_rollback(pods: Pods, again: bool) -> None:
     is_sound(third, SOURCE)
     assert third.sql("SELECT count(*) FROM before WHERE word LIKE '%!'") == "0"
     assert (first.data.with_name(f"data_{TARGET}") / "PG_VERSION").read_text().strip() == str(TARGET)
-    if not again:
-        archives(third)
-        return
 
     for pod in made:
         upgrade(pod, 3, "--confirm")
