@@ -79,16 +79,19 @@ class KubeServer:
         return Answer(got.status, json.loads(text) if is_json else text, got.headers)
 
     def watch(self, path: str, **headers: str) -> Iterator[dict[str, Any]]:
-        """Yield events until the server closes the stream."""
+        """Start a watch at once. Return its events, which end when the server closes the stream."""
         sent = {"Authorization": f"Bearer {self.token}", "Accept": "application/json"} | headers
-        got = self.pool.request("GET", self.url + path, headers=sent, preload_content=False, retries=False)
-        try:
-            rest = b""
-            for piece in got.stream(65536):
-                *lines, rest = (rest + piece).split(b"\n")
-                yield from (json.loads(line) for line in lines if line)
-        finally:
-            got.close()
+        return _events(self.pool.request("GET", self.url + path, headers=sent, preload_content=False, retries=False))
+
+
+def _events(response: urllib3.BaseHTTPResponse) -> Iterator[dict[str, Any]]:
+    try:
+        rest = b""
+        for piece in response.stream(65536):
+            *lines, rest = (rest + piece).split(b"\n")
+            yield from (json.loads(line) for line in lines if line)
+    finally:
+        response.close()
 
 
 def kubeconfig(path: Path, url: str, token: str) -> Path:
@@ -262,6 +265,9 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
         f"--token-auth-file={tokens}",
         "--allow-privileged",
         "--enable-priority-and-fairness=false",
+        # conda-forge's etcd cannot report progress. With WatchList, a watch without a revision would then fail
+        # whenever the latest write was to another kind.
+        "--feature-gates=WatchList=false",
         "--disable-admission-plugins=DefaultTolerationSeconds,Priority,ServiceAccount,StorageObjectInUseProtection",
         *flags,
     ]

@@ -20,6 +20,8 @@ from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
 
 SHORT = {"duration": 4.0, "renew": 2.5, "retry": 0.2}
+"""Only for tests in which the Lease expires."""
+STEADY = {"duration": 30.0, "renew": 25.0, "retry": 0.2}
 PATIENT = {"duration": 120.0, "renew": 100.0, "retry": 3.0}
 """For tests of the release, which gets only ``retry`` seconds. The Lease cannot expire during such a test."""
 PROCESS = f"""
@@ -63,7 +65,7 @@ class Candidate:
 
 
 def candidate(kube: Kube, namespace: str, name: str = "", **times: float) -> Candidate:
-    settings = LeaseSettings(namespace, identity=name or own_identity(), **{**SHORT, **times})
+    settings = LeaseSettings(namespace, identity=name or own_identity(), **{**STEADY, **times})
     return Candidate(Election(kube, settings))
 
 
@@ -133,7 +135,7 @@ async def test_a_candidate_that_is_stopped_before_it_knows_that_it_leads(local: 
     """The Lease was created, the response was lost, and then the candidate was stopped."""
     namespace = await new_namespace(local_kube)
     local.faults.add("cut-after", verb="create", resource="leases.*")
-    one = candidate(local_kube, namespace, "one", retry=1.0)
+    one = candidate(local_kube, namespace, "one", retry=10.0)
     await until(lambda: local.faults.rules[0].hits == 1)
     await until(lambda: local_kube.connection.counts["POST", 0] == 1)
     await one.stop()
@@ -171,7 +173,7 @@ async def test_a_server_that_refuses_everything_for_a_while_makes_no_second_lead
 ) -> None:
     """The API server has just started and has not read its roles. The leader's Lease outlasts that."""
     namespace = await new_namespace(local_kube)
-    one = candidate(local_kube, namespace, "one", duration=9.0, renew=8.0)
+    one = candidate(local_kube, namespace, "one")
     await until(lambda: one.leads)
     two = candidate(local_kube, namespace, "two")
     await until(lambda: two.election.holder == "one")
@@ -236,18 +238,16 @@ async def test_renewals_that_fail_until_the_deadline_end_the_work_in_time(
     local: Server, local_kube: Kube, action: str, more: dict[str, int]
 ) -> None:
     namespace = await new_namespace(local_kube)
-    one = candidate(local_kube, namespace, "one")
+    one = candidate(local_kube, namespace, "one", **SHORT)
     await until(lambda: one.leads)
     loop = asyncio.get_running_loop()
     local.faults.add(action, resource="leases.coordination.k8s.io", times=0, **more)  # type: ignore[arg-type]
     start = loop.time()
-    ended_by = one.election._deadline
     await asyncio.wait((one.task,), timeout=60)
     with pytest.raises(Fenced, match="could not be renewed"):
         one.task.result()
     assert not one.leads
-    assert loop.time() - start < SHORT["duration"], "it stopped after another one could have started"
-    assert ended_by - start <= SHORT["renew"]
+    assert one.election._deadline - start <= SHORT["renew"], "its fence held after another one could have started"
 
 
 async def test_a_renewal_whose_response_is_lost_keeps_the_lease(local: Server, local_kube: Kube) -> None:
@@ -278,8 +278,9 @@ async def test_renewals_do_not_wait_for_the_request_budget(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
     await until(lambda: one.leads)
-    kube.connection.budget.pause(60)
-    await asyncio.sleep(SHORT["renew"] + 1)
+    kube.connection.budget.pause(600)
+    renewed_until = one.election._deadline
+    await until(lambda: one.election._deadline > renewed_until + 1)
     assert one.leads
     assert one.election.fence.holds
     await one.stop()

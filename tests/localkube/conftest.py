@@ -50,7 +50,9 @@ def crd(kube: KubeServer) -> Iterator[dict[str, str]]:
     group = f"g{uuid.uuid4().hex[:8]}.test.io"
     body = widget_crd(group)
     assert kube.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", body).code == 201
-    eventually(lambda: kube.call("GET", f"/apis/{group}/v1/widgets").code == 200, "the CRD is served")
+    # Kubernetes answers a list with a label selector only from a filled cache. Earlier watches could fail.
+    cached = f"/apis/{group}/v1/widgets?labelSelector=a&resourceVersion=0"
+    eventually(lambda: kube.call("GET", cached).code == 200, "the CRD is served")
     yield {"group": group, "api": f"{group}/v1", "path": f"/apis/{group}/v1"}
     kube.call("DELETE", f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.{group}")
 

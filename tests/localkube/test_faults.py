@@ -112,7 +112,7 @@ async def test_expired_history(cluster: Cluster, client: Client) -> None:
     revision = cluster.api.store.revision
     await client.make("b")
     assert (await client.call("POST", "/faults", {"expire": "configmaps"}))[0] == 200
-    told = [e async for e in client.events(f"&resourceVersion={revision}&timeoutSeconds=1")]
+    told = [e async for e in client.events(f"&resourceVersion={revision}&timeoutSeconds=60")]
     assert [(e["type"], e["object"]["code"]) for e in told] == [("ERROR", 410)]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import Any
 
 import pytest
@@ -40,8 +41,8 @@ def test_watch_helper(api: Any, namespace: str) -> None:
     core = client.CoreV1Api(api)
     for name in ("a", "b"):
         core.create_namespaced_secret(namespace, client.V1Secret(metadata=client.V1ObjectMeta(name=name)))
-    stream = watch.Watch().stream(core.list_namespaced_secret, namespace, timeout_seconds=1)
-    assert {(e["type"], e["object"].metadata.name) for e in stream} == {("ADDED", "a"), ("ADDED", "b")}
+    stream = watch.Watch().stream(core.list_namespaced_secret, namespace, timeout_seconds=60)
+    assert {(e["type"], e["object"].metadata.name) for e in islice(stream, 2)} == {("ADDED", "a"), ("ADDED", "b")}
 
 
 def test_pages(api: Any, namespace: str) -> None:

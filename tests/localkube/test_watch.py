@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import json
-import threading
-from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +32,11 @@ def put(kube: KubeServer, path: str, name: str, method: str = "POST", **more: An
     return dict(answer.body)
 
 
-def told(events: Iterator[Event]) -> list[tuple[str, str]]:
+def first(count: int, kube: KubeServer, watch: str) -> list[Event]:
+    return list(islice(kube.watch(f"{watch}&timeoutSeconds=60"), count))
+
+
+def told(events: list[Event]) -> list[tuple[str, str]]:
     return [(e["type"], e["object"]["metadata"].get("name", "")) for e in events]
 
 
@@ -48,26 +51,31 @@ def test_from_a_revision_every_change_is_sent_in_order(kube: KubeServer, path: s
     put(kube, path, "a", "PUT", k="2")
     put(kube, path, "a", "PUT", k="2")
     kube.call("DELETE", f"{path}/a")
-    events = list(kube.watch(f"{path}?watch=1&resourceVersion={revision}&timeoutSeconds=1"))
-    assert told(iter(events)) == [("ADDED", "a"), ("MODIFIED", "a"), ("DELETED", "a")]
+    events = first(3, kube, f"{path}?watch=1&resourceVersion={revision}")
+    assert told(events) == [("ADDED", "a"), ("MODIFIED", "a"), ("DELETED", "a")]
     revisions = [int(e["object"]["metadata"]["resourceVersion"]) for e in events]
     assert revisions == sorted(set(revisions))
     assert events[0]["object"]["kind"] == "ConfigMap"
-    again = list(kube.watch(f"{path}?watch=1&resourceVersion={revisions[0]}&timeoutSeconds=1"))
-    assert told(iter(again)) == [("MODIFIED", "a"), ("DELETED", "a")]
+    again = first(2, kube, f"{path}?watch=1&resourceVersion={revisions[0]}")
+    assert told(again) == [("MODIFIED", "a"), ("DELETED", "a")]
 
 
 @pytest.mark.parametrize("revision", ["", "&resourceVersion=0"])
 def test_without_a_revision_existing_objects_come_first(kube: KubeServer, path: str, revision: str) -> None:
     put(kube, path, "a")
     put(kube, path, "b")
-    events = told(kube.watch(f"{path}?watch=true{revision}&timeoutSeconds=1"))
-    assert {("ADDED", "a"), ("ADDED", "b")} <= set(events)
+    assert kube.call("POST", path.replace("configmaps", "secrets"), {"metadata": {"name": "later"}}).code == 201
+    events = first(2, kube, f"{path}?watch=true{revision}&fieldSelector=metadata.name!%3Dkube-root-ca.crt")
+    assert sorted(told(events)) == [("ADDED", "a"), ("ADDED", "b")]
+
+
+def test_a_watch_ends_after_its_timeout(kube: KubeServer, path: str) -> None:
+    assert list(kube.watch(f"{path}?watch=1&labelSelector=x&timeoutSeconds=1")) == []
 
 
 def test_a_live_stream_sends_changes_at_once(kube: KubeServer, path: str) -> None:
     events = kube.watch(f"{path}?watch=True&resourceVersion={listed(kube, path)}&timeoutSeconds=60")
-    threading.Timer(0.2, put, (kube, path, "a")).start()
+    put(kube, path, "a")
     assert next(events)["object"]["metadata"]["name"] == "a"
     put(kube, path, "b")
     assert next(events)["object"]["metadata"]["name"] == "b"
@@ -81,26 +89,27 @@ def test_entering_and_leaving_a_selector(kube: KubeServer, path: str) -> None:
     put(kube, path, "a", "PUT", k="2")
     put(kube, path, "a", "PUT", k="3")
     kube.call("DELETE", f"{path}/a")
-    watch = kube.watch(f"{path}?watch=1&labelSelector=x%3D1&resourceVersion={revision}&timeoutSeconds=1")
-    events = list(watch)
-    assert told(iter(events)) == [("ADDED", "a"), ("MODIFIED", "a"), ("DELETED", "a")]
-    assert events[-1]["object"]["metadata"]["labels"] == {"x": "1"}, "the last state that fitted"
-    assert events[-1]["object"]["metadata"]["resourceVersion"] > events[1]["object"]["metadata"]["resourceVersion"]
+    put(kube, path, "last", labels={"x": "1"})
+    events = first(4, kube, f"{path}?watch=1&labelSelector=x%3D1&resourceVersion={revision}")
+    assert told(events) == [("ADDED", "a"), ("MODIFIED", "a"), ("DELETED", "a"), ("ADDED", "last")]
+    modified, deleted = (event["object"]["metadata"] for event in events[1:3])
+    assert deleted["labels"] == {"x": "1"}, "the last state that matched"
+    assert int(deleted["resourceVersion"]) > int(modified["resourceVersion"])
 
 
 def test_one_object_by_field_selector(kube: KubeServer, path: str) -> None:
     revision = listed(kube, path)
     put(kube, path, "a")
     put(kube, path, "b")
-    watch = kube.watch(f"{path}?watch=1&fieldSelector=metadata.name%3Db&resourceVersion={revision}&timeoutSeconds=1")
-    assert told(watch) == [("ADDED", "b")]
+    events = first(1, kube, f"{path}?watch=1&fieldSelector=metadata.name%3Db&resourceVersion={revision}")
+    assert told(events) == [("ADDED", "b")]
 
 
 def test_all_namespaces(kube: KubeServer, path: str, namespace: str) -> None:
     revision = listed(kube, path)
     put(kube, path, "a")
-    events = kube.watch(f"/api/v1/configmaps?watch=1&resourceVersion={revision}&timeoutSeconds=1")
-    assert (namespace, "a") in {(e["object"]["metadata"]["namespace"], e["object"]["metadata"]["name"]) for e in events}
+    events = kube.watch(f"/api/v1/configmaps?watch=1&resourceVersion={revision}&timeoutSeconds=60")
+    assert (namespace, "a") in ((e["object"]["metadata"]["namespace"], e["object"]["metadata"]["name"]) for e in events)
 
 
 def test_a_custom_resource(kube: KubeServer, namespace: str, crd: dict[str, str]) -> None:
@@ -108,7 +117,7 @@ def test_a_custom_resource(kube: KubeServer, namespace: str, crd: dict[str, str]
     revision = listed(kube, path)
     body = {"apiVersion": crd["api"], "kind": "Widget", "metadata": {"name": "w"}, "spec": {"team": "a"}}
     assert kube.call("POST", path, body).code == 201
-    events = list(kube.watch(f"{path}?watch=1&resourceVersion={revision}&timeoutSeconds=1"))
+    events = first(1, kube, f"{path}?watch=1&resourceVersion={revision}")
     seen = [(e["type"], e["object"]["apiVersion"], e["object"]["spec"]["n"]) for e in events]
     assert seen == [("ADDED", crd["api"], 1)]
 
@@ -120,7 +129,7 @@ def test_deleting_a_crd_deletes_its_objects(kube: KubeServer, namespace: str, cr
     events = kube.watch(f"{path}?watch=1&resourceVersion={listed(kube, path)}&timeoutSeconds=60")
     name = f"widgets.{crd['group']}"
     definition = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}"
-    threading.Timer(0.2, kube.call, ("DELETE", definition)).start()
+    kube.call("DELETE", definition)
     assert next(e for e in events if e["type"] == "DELETED")["object"]["metadata"]["name"] == "w"
 
 

@@ -38,11 +38,11 @@ def cluster(**passwords: str) -> DesiredRoles:
 
 
 async def longest_pause(work: asyncio.Task[Catalogs]) -> float:
-    """Seconds for which the event loop did nothing else."""
-    longest, last = 0.0, time.monotonic()
+    """Return the most CPU time that the event loop's thread used in one turn."""
+    longest, last = 0.0, time.thread_time()
     while not work.done():
         await asyncio.sleep(0.001)
-        now = time.monotonic()
+        now = time.thread_time()
         longest, last = max(longest, now - last), now
     return longest
 
@@ -52,16 +52,16 @@ async def test_the_loop_keeps_running_while_200_passwords_are_checked() -> None:
     stored = verifier("right")
     catalogs = Catalogs(180000, roles={name: RoleFacts(name, LOGIN, stored) for name in desired.roles})
     checks = PasswordChecks()
-    begin = time.monotonic()
+    begin = time.process_time()
     work = asyncio.create_task(checks.checked(KEY, catalogs, desired))
     pause = await longest_pause(work)
-    taken = time.monotonic() - begin
+    taken = time.process_time() - begin
     assert pause < taken / 4
     assert sum(role.password_fits for role in work.result().roles.values()) == 100
 
-    begin = time.monotonic()
+    begin = time.process_time()
     assert await checks.checked(KEY, catalogs, desired) == work.result()
-    assert time.monotonic() - begin < taken / 4, "nothing changed, and all of it was computed again"
+    assert time.process_time() - begin < taken / 4, "nothing changed, and all of it was computed again"
 
 
 async def test_a_changed_secret_or_role_is_checked_again() -> None:
