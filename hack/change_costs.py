@@ -30,6 +30,7 @@ COSTS = {
     Disruption.RELOAD: Cost.RELOAD,
     Disruption.RELOAD_OR_RESTART: Cost.RELOAD_OR_RESTART,
     Disruption.POOLER: Cost.POOLER,
+    Disruption.RESIZE: Cost.RESIZE,
     Disruption.ROLLING_UPDATE: Cost.ROLLING_UPDATE,
     Disruption.REFUSED: Cost.REFUSED,
 }

@@ -59,6 +59,12 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - pods/resize
+  verbs:
+  - patch
+- apiGroups:
+  - ''
+  resources:
   - pods/exec
   verbs:
   - get

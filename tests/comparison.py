@@ -133,7 +133,7 @@ class Comparison:
             elif line["logger"] == "pgherd.controllers.postgresql" and line["level"] == "info":
                 step = without_reason(message.removeprefix(about))
                 again = (refused and steps and steps[-1] == step) or (OF_OPERATION in message and message == previous)
-                if not again and not step.startswith("set the phase to "):
+                if not again and not step.startswith(("set the phase to ", "record the resize ")):
                     steps.append(step)
                     previous = message
                 refused = False

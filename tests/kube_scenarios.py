@@ -236,6 +236,17 @@ SCENARIOS: dict[str, list[Step]] = {
             {"name": "a"}, {"name": "a", "image": "b", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]}}),
         post(f"{CORE}/pods", {"metadata": {"name": "r"}, "spec": {}}),
     ],
+    "resize": [
+        post(f"{CORE}/pods", {"metadata": {"name": "p"}, "spec": {"containers": [
+            {**CONTAINER, "resources": {"requests": {"cpu": "1"}, "limits": {"cpu": "2", "memory": "1Gi"}}}]}}),
+        *(step("PATCH", f"{CORE}/pods/p{part}", [{"op": "add", "path": f"/spec/containers/0/{path}", "value": value}], JSON)
+          for part, path, value in (
+            ("", "resources/limits/cpu", "3"),
+            ("/resize", "resources/limits/cpu", "3"),
+            ("/resize", "resources/requests/cpu", "3"),
+            ("/resize", "resources/limits", {"cpu": "3"}),
+        )),
+    ],
     "workloads": [
         post(f"{APPS}/deployments", {"metadata": {"name": "d"}, "spec": {
             "selector": {"matchLabels": LABELS}, "template": SIMPLE}}),

@@ -43,7 +43,7 @@ NAMES: dict[str, tuple[str, str]] = {
 }
 """Short names and category of built-in kinds: not published as data."""
 
-SUBRESOURCES = {"status", "log", "exec", "portforward", "token", "finalize", "approval"}
+SUBRESOURCES = {"status", "log", "exec", "portforward", "token", "finalize", "approval", "resize"}
 UNGENERATED = {
     "services",
     "persistentvolumeclaims",

@@ -86,7 +86,6 @@ def parse(request: web.Request, registry: Registry) -> Target:
             "binding",
             "attach",
             "proxy",
-            "resize",
             "scale",
         ):
             raise errors.absent(f"{request.method} {request.path}")

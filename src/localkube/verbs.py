@@ -191,7 +191,7 @@ class Verbs(ReadVerbs):
         write_steps.complete(kind, new, new=False)
         if kind.resource == "services":
             self.allocator.complete(new, dry_run=call.dry_run)
-        write_steps.check(kind, new, old.obj)
+        write_steps.check(kind, new, old.obj, subresource)
         if kind.generated and write_steps.desired(kind, new) != write_steps.desired(
             kind, old.obj | {"apiVersion": new["apiVersion"]}
         ):

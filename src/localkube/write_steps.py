@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from localkube import admission, errors
+from localkube import admission, errors, resizes
 from localkube.api import Object, Status
 from localkube.defaults import apply_defaults
 from localkube.names import check_metadata
@@ -114,7 +114,7 @@ def complete(kind: Kind, obj: Object, *, new: bool) -> None:
         admission.on_create(kind, obj)
 
 
-def check(kind: Kind, obj: Object, old: Object | None) -> None:
+def check(kind: Kind, obj: Object, old: Object | None, subresource: str = "") -> None:
     """Raises 422 with every cause."""
     name = obj["metadata"]["name"]
     causes = list(check_metadata(kind, obj)) if old is None else []
@@ -122,6 +122,8 @@ def check(kind: Kind, obj: Object, old: Object | None) -> None:
         causes += _check_finalizers(old, obj)
     if kind.crd is not None:
         causes += kind.crd.validator.check(obj)
+    elif old is not None and subresource == "resize":
+        causes += resizes.check(old, obj)
     elif old is None or desired(kind, obj) != desired(kind, old):
         causes += admission.check(kind, obj, old)
     if causes:
@@ -143,6 +145,8 @@ def carry(kind: Kind, old: Object, new: Object, subresource: str) -> Object:
     if kind.namespaced:
         metadata.setdefault("namespace", old["metadata"]["namespace"])
     new = {**new, "metadata": metadata}
+    if subresource == "resize":
+        return resizes.carry(old, new)
     if subresource in ("status", "approval"):
         if kind.crd is not None:
             new["metadata"] = old["metadata"] | {"managedFields": metadata.get("managedFields", [])}

@@ -11,6 +11,7 @@ NOT_SEEN_HERE = {
     "patch persistentvolumeclaims": "a volume that grows",
     "delete persistentvolumeclaims": "volumes are made by a controller",
     "delete pods": "a rolling update",
+    "patch pods/resize": "a running pod gets more CPU",
     "delete postgresqls.acid.zalan.do": "a look into the past whose time is over",
     "patch pods": "annotations of the manifest",
     "get pods": "a superuser that cannot log in",

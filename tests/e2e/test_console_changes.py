@@ -104,10 +104,10 @@ def done_as(cluster: Cluster, plan: list[str], entries: int) -> None:
 
 
 def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
-    """Change the memory in the form. True if writes paused once, and no longer than the page announced."""
+    """Lower the memory limit in the form. True if writes paused once, and no longer than the page announced."""
     entries = len(shop.history())
-    page.get_by_label("Memory", exact=True).fill(memory)
-    page.get_by_label("Memory", exact=True).press("Tab")
+    page.get_by_label("Memory limit", exact=True).fill(memory)
+    page.get_by_label("Memory limit", exact=True).press("Tab")
     expect(page.locator("#consequence")).to_contain_text("Writes pause once", timeout=MILLISECONDS)
     announced = re.search(r"for about (\d+) s", page.locator("#consequence").inner_text())
     assert announced
@@ -131,7 +131,7 @@ def test_a_form_predicts_the_client_impact(visitor: Visitor, shop: Cluster) -> N
     Each announcement uses the durations of the previous attempts.
     """
     tries = (visitor.open(path(shop, "/edit")) for _ in range(5))
-    assert any(change_memory(page, shop, f"{111 + number}Mi") for number, page in enumerate(tries))
+    assert any(change_memory(page, shop, f"{999 - number}Mi") for number, page in enumerate(tries))
 
 
 def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -> None:

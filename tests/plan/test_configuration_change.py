@@ -35,7 +35,7 @@ def undergone(options: dict[str, Any], spec: dict[str, Any] | None = None, had: 
         ({"pod_security_restricted": True}, {}, Disruption.ROLLING_UPDATE),
         ({"pod_security_restricted": True}, {"podSecurityRestricted": False}, Disruption.NOTHING),
         ({"pod_security_restricted": True}, {"spiloRunAsUser": 0}, Disruption.REFUSED),
-        ({"default_cpu_request": "200m"}, {}, Disruption.ROLLING_UPDATE),
+        ({"default_cpu_request": "200m"}, {}, Disruption.RESIZE),
         ({"default_cpu_request": "200m"}, {"resources": {"requests": {"cpu": "300m"}}}, Disruption.NOTHING),
     ],
 )

@@ -30,6 +30,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, patch, delete]
+# To change CPU and memory without a restart.
+- apiGroups: [""]
+  resources: [pods/resize]
+  verbs: [patch]
 {{- if .Values.rbac.exec }}
 # For major upgrades, manual backups, and resetting the superuser's password after its Secret was lost or changed.
 # A WebSocket needs get. Kubernetes 1.35 and later also require create.

@@ -102,6 +102,7 @@ class Container:
             "state": self.state,
             "lastState": {"terminated": self._record.last} if self._record.last else {},
             **identity,
+            **({"resources": self.spec.get("resources") or {}} if self.running else {}),
         }
 
     async def run(self, again: Callable[[int], bool]) -> int:

@@ -98,6 +98,15 @@ class Pod:
         self._sources.pod = obj
         if obj["metadata"].get("deletionTimestamp"):
             self._leaving.set()
+        self._resize(obj["spec"]["containers"])
+
+    def _resize(self, specs: Sequence[Object]) -> None:
+        """Accept new resources at once, because nothing enforces them."""
+        changed = [(c, spec) for c, spec in zip(self._containers, specs, strict=True) if _differ(c.spec, spec)]
+        for container, spec in changed:
+            container.spec = {**container.spec, "resources": spec.get("resources") or {}}
+        if changed:
+            self._write_status()
 
     def vanish(self) -> None:
         """Kill all containers immediately, because the object no longer exists."""
@@ -228,3 +237,7 @@ class Pod:
             return ""
         account = spec.get("serviceAccountName") or "default"
         return self._machine.access.service_account_token(self.namespace, account, self.name)
+
+
+def _differ(before: Object, after: Object) -> bool:
+    return (before.get("resources") or {}) != (after.get("resources") or {})

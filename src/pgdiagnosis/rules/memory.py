@@ -34,7 +34,7 @@ def cause(seen: Comparison) -> Cause | None:
 def explained(title: str, sentence: str, state: State) -> Cause:
     """Add the evidence and the fixes. Without a limit, the node has run out of memory."""
     limit = f"the limit is {size(state.memory_limit)}" if state.memory_limit else "no memory limit is known"
-    larger = set_field(f"resources.limits.memory={2 * state.memory_limit >> 20}Mi", "needs a rolling update")
+    larger = set_field(f"resources.limits.memory={2 * state.memory_limit >> 20}Mi", "may need a restart")
     smaller = Fix("", "lower work_mem; each sort and hash may use that much")
     return Cause(
         Kind.OUT_OF_MEMORY,

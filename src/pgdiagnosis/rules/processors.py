@@ -70,12 +70,12 @@ def shortage(seen: Comparison) -> Cause | None:
             f"The limit stopped PostgreSQL in {percent(throttled)} of all scheduler periods.",
             queue(seen),
             evidence=(_waited(seen),),
-            fixes=(set_field(f"resources.limits.cpu={math.ceil(2 * limit)}", "needs a rolling update"),),
+            fixes=(set_field(f"resources.limits.cpu={math.ceil(2 * limit)}", "may need a restart"),),
             objects=("limits.cpu", "resources"),
         )
     used = f"PostgreSQL uses {number(now.rate('cpu'))} of the node's {number(now.state.cpus)} CPUs"
     own_load = uses_more(seen) or now.rate("cpu") > 0.7 * now.state.cpus
-    request = set_field(f"resources.requests.cpu={math.ceil(now.rate('cpu') + queue(seen))}", "needs a rolling update")
+    request = set_field(f"resources.requests.cpu={math.ceil(now.rate('cpu') + queue(seen))}", "may need a restart")
     return Cause(
         Kind.BUSY_NODE,
         "the node has too few CPUs for this load" if own_load else "other processes on the node take the CPUs",

@@ -22,6 +22,7 @@ from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     CopyBeside,
     CreateOperation,
@@ -134,6 +135,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await objects.forget_state(clients.kube, step)
         case PatchObject():
             await objects.patch_object(clients.kube, step)
+        case ResizePod():
+            await objects.resize(clients.kube, step)
         case AdjustVolume():
             await volumes.adjust(clients.kube, step, Ebs(step.region))
         case ConfigurePooler():

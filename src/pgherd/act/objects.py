@@ -6,6 +6,8 @@ import re
 from contextlib import suppress
 from typing import Any
 
+import msgspec
+
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
@@ -21,6 +23,7 @@ from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.secrets import without_content
+from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, ForgetState, Manifest, PatchObject
 from pgherd.postgres.passwords import draw_password
 
@@ -28,6 +31,9 @@ REPLACED = frozenset({"PodDisruptionBudget"})
 """Kinds that are safe to recreate if patching is forbidden, as under the Zalando role (spec deployment 2.4)."""
 UNDECLARED = "field not declared in schema"
 """Error text (500) of an apply when the CRD declares no fields. A create succeeds in that case."""
+UNAUTHORIZED = 401
+"""An expired token says nothing about the request."""
+LONGEST_REFUSAL = 400
 
 
 async def apply(kube: Kube, step: Apply) -> None:
@@ -166,6 +172,21 @@ async def patch_object(kube: Kube, step: PatchObject) -> None:
             await _patch_only(kube, ref, step.patch, step.uid)
         else:
             await kube.patch(ref, step.patch, subresource=step.subresource, version=step.resource_version)
+
+
+async def resize(kube: Kube, step: ResizePod) -> None:
+    """Request a resize. A refusal is no error: it is recorded on the pod, which the rolling update then recreates."""
+    ref = PODS.at(step.namespace, step.name)
+    with suppress(NotFound):
+        await _patch_only(kube, ref, {"metadata": {"annotations": step.request.annotation}}, step.uid)
+        try:
+            same_pod = {"op": "test", "path": "/metadata/uid", "value": step.uid}
+            await kube.patch(ref, [same_pod, *step.patch], subresource="resize")
+        except (Forbidden, Invalid, NotFound) as refusal:
+            if refusal.code == UNAUTHORIZED:
+                raise
+            refused = msgspec.structs.replace(step.request, refused=str(refusal)[:LONGEST_REFUSAL])
+            await _patch_only(kube, ref, {"metadata": {"annotations": refused.annotation}}, step.uid)
 
 
 async def _patch_only(kube: Kube, ref: Ref[Any], patch: Manifest, uid: str) -> None:

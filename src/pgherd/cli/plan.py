@@ -134,6 +134,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
             for number, forecast in enumerate(steps, 1)
         ],
         **_totals(replace(ahead, steps=steps)),
+        "notes": list(ahead.notes),
         "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
             {"what": blocked.what, "because": blocked.because}
@@ -244,6 +245,8 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
         output.say(sentence, style="yellow")
     if steps:
         output.say(_noticed(facts))
+    for note in facts["notes"]:
+        output.say(f"note        {note}")
     if facts["atOnce"] is not None:
         output.say(f"with --now nothing waits for a window: {_noticed(facts['atOnce'])}")
     for blocked in facts["heldBack"]:

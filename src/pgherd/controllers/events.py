@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from pgherd.plan.databases.rotation_steps import PublishLogin
 from pgherd.plan.deletion.tear_down import ALL_GONE, DELETED, RELEASE
+from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
 from pgherd.plan.operations.version import FAILED, SUCCEEDED
 from pgherd.plan.steps import Apply, CreateSecret, Delete, Impact, PatchObject, SetSuperuserPassword, Step
@@ -59,7 +60,7 @@ def _reason(step: Step) -> str:
             return "Secrets"
         case Delete(kind="StatefulSet", reason=reason) if reason == DELETED:
             return "Delete"
-        case SetSuperuserPassword():
+        case SetSuperuserPassword() | ResizePod():
             return "Update"
         case StartUpgrade(only_check=False, target_time=""):
             return UPGRADE

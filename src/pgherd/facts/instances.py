@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
 from pgherd.facts.reads import CROSSED
+from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
@@ -29,7 +30,9 @@ PATRONI_STATUS = "status"
 START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
-WRITTEN_BY_OTHERS = frozenset({ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS, CROSSED})
+WRITTEN_BY_OTHERS = frozenset(
+    {ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS, CROSSED, RESIZE}
+)
 """Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a
 flag in the template would recreate pods forever.
 """

@@ -39,6 +39,13 @@ class ContainerState(Part, frozen=True, kw_only=True):
     terminated: Terminated | None = None
 
 
+class Resources(Part, frozen=True, kw_only=True):
+    """Quantities by resource name."""
+
+    requests: dict[str, str | int | float] = {}
+    limits: dict[str, str | int | float] = {}
+
+
 class ContainerStatus(Part, frozen=True, kw_only=True):
     """A restart that no event showed still changes ``restart_count``, and so wakes the cluster."""
 
@@ -49,6 +56,8 @@ class ContainerStatus(Part, frozen=True, kw_only=True):
     state: ContainerState = ContainerState()
     last_state: ContainerState = ContainerState()
     """Final state of the previous container."""
+    resources: Resources | None = None
+    """The amounts in effect. None if the node cannot resize containers in place."""
 
 
 _KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration"}
@@ -62,6 +71,7 @@ class Container(Part, frozen=True, kw_only=True):
 
     name: str = ""
     image: str = ""
+    resources: Resources = Resources()
     env: msgspec.Raw = EMPTY
     version: str = ""
     configuration: str = ""

@@ -15,6 +15,7 @@ from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.reads import READS
+from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT
 from pgherd.forecast import databases
@@ -26,6 +27,7 @@ from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     CopyBeside,
     CreateOperation,
@@ -103,6 +105,8 @@ def take_effect(world: World, step: Step) -> None:
                 world.remove(kind, step.namespace, name)
         case PatchObject():
             _patch(world, step)
+        case ResizePod():
+            _resize(world, step)
         case CreateOperation():
             world.put("PostgresOperation", applied(step.manifest, None, world.uid()))
         case ForOperation():
@@ -134,6 +138,12 @@ def _adopt(world: World, step: Adopt) -> None:
     world.change_instances(
         lambda instance: replace(instance, template=step.digest) if instance.name in names else instance
     )
+
+
+def _resize(world: World, step: ResizePod) -> None:
+    """Mark the pod as resized. In the model, every node has room."""
+    marks = {"annotations": {TEMPLATE_DIGEST: step.request.template, RESIZE: None}}
+    world.change_instances(lambda instance: _patched_pod(instance, marks) if instance.name == step.name else instance)
 
 
 def _adjust_volume(world: World, step: AdjustVolume) -> None:

@@ -28,6 +28,7 @@ from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.candidates import maximum_lag
+from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.members.rolling_update import trouble_of
 from pgherd.plan.operations.steps import is_bookkeeping
 from pgherd.plan.plan import Blocked, Plan
@@ -76,6 +77,12 @@ class Forecast:
     def changes(self) -> tuple[ForecastStep, ...]:
         """The steps shown to users: all except status updates of operations."""
         return tuple(item for item in self.steps if not is_bookkeeping(item.step))
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """Remarks on the steps, without duplicates."""
+        resizes = (item.step for item in self.steps if isinstance(item.step, ResizePod))
+        return tuple(dict.fromkeys(note for step in resizes for note in step.notes))
 
     @property
     def seconds(self) -> float:

@@ -15,6 +15,7 @@ from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
+from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.immutable import with_live_claim_labels
 from pgherd.plan.comparison.managed_keys import with_record
@@ -44,6 +45,7 @@ class Cluster:
         if current is None:
             return manifest
         lazy = bool(self.config.enable_lazy_spilo_upgrade)
+        manifest = with_resized_from(current, manifest, {instance.template for instance in self.observed.instances})
         return with_live_claim_labels(current, with_change(current, manifest, lazy=lazy))
 
     @cached_property

@@ -18,6 +18,7 @@ from pgherd.desired.manifest import Manifest
 from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
 from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import path_of
+from pgherd.plan.comparison.amounts import with_amounts_of
 from pgherd.plan.comparison.template import images, template_digest
 from pgherd.plan.members.discovery import moves
 
@@ -36,6 +37,7 @@ class Disruption(StrEnum):
     RELOAD = "reload"
     RELOAD_OR_RESTART = "reload, or restart where a parameter needs one"
     POOLER = "rolling update of the pooler"
+    RESIZE = "resize in place, or rolling update"
     ROLLING_UPDATE = "rolling update"
     REFUSED = "refused"
 
@@ -126,8 +128,10 @@ def _effect(before: Manifest | None, after: Manifest | None, *, lazy: bool) -> D
         return Disruption.OBJECTS if same else Disruption.POOLER
     if after["kind"] != "StatefulSet":
         return Disruption.OBJECTS
-    if template_digest(before["spec"]["template"]) != template_digest(after["spec"]["template"]):
-        return Disruption.ROLLING_UPDATE
+    old, new = before["spec"]["template"], after["spec"]["template"]
+    if template_digest(old) != template_digest(new):
+        is_resize = template_digest(old) == template_digest(with_amounts_of(old, new))
+        return Disruption.RESIZE if is_resize and images(before) == images(after) else Disruption.ROLLING_UPDATE
     if images(before) != images(after):
         return Disruption.LATER if lazy else Disruption.ROLLING_UPDATE
     return Disruption.OBJECTS

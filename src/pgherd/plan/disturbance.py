@@ -13,6 +13,8 @@
 An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
 that waits for an unhealthy member does not prevent the repair of that member's pod.
 
+Actions 6 and 7 also wait for resizes in place, which disturb no client but may turn into a rolling update.
+
 The planners of these actions do not call each other. Each checks its own safety conditions, maintenance window
 (:mod:`pgherd.plan.windows`) and rollout slot (:mod:`pgherd.plan.rollout_slots`).
 """
@@ -30,6 +32,7 @@ from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, r
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
 from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
+from pgherd.plan.members.resize import plan_resizes
 from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
@@ -102,6 +105,10 @@ class Pass(Cluster):
         return tuple(plan_configuration(self, patroni.dynamic, changes_role=self._role_change is not None))
 
     @cached_property
+    def resizes(self) -> Items:
+        return tuple(plan_resizes(self, self._outdated))
+
+    @cached_property
     def restarts(self) -> Items:
         patroni = self.observed.patroni
         pending = restart_order(patroni) if isinstance(patroni, PatroniCluster) else ()
@@ -132,13 +139,14 @@ class Pass(Cluster):
         return _wait(f"PostgresOperation {name} goes first") if name else ()
 
     def _is_busy(self) -> bool:
-        """True if one of the actions 1 to 5 runs in this pass."""
+        """True if one of the actions 1 to 5 runs in this pass, or a pod is being resized."""
         return (
             bool(self.disturbing_operation())
             or _has(self.node_drain, Switchover)
             or self.scaling.disturbs
             or _has(self.cluster_role, ChangeClusterRole)
             or bool(self.configuration)
+            or _has(self.resizes, Wait)
         )
 
     def _template_is_held(self) -> bool:

@@ -126,6 +126,8 @@ CONCERNS = (
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
     Concern("configuration", lambda this: this.configuration, needs=(pods,)),
     Concern("role of the cluster", lambda this: this.cluster_role, needs=(pods,)),
+    # A resized pod must keep its amounts when it is recreated.
+    Concern("resize", lambda this: this.resizes, needs=(pods,), independent=True),
     # PostgreSQL restarts inside its pod, which needs nothing else.
     Concern("restarts", lambda this: this.restarts),
     # A pod that is deleted has to come back, from the right template.

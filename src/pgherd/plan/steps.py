@@ -59,7 +59,7 @@ class Step:
 
     @property
     def is_routine(self) -> bool:
-        """True if the step only completes the start of a pod. Status, history and forecast leave it out."""
+        """True if the step only completes a pod's start or resize. Status, history and forecast omit it."""
         return False
 
     @property

@@ -7,7 +7,7 @@ The planner takes its decisions and messages from here, and the page "When pods 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
@@ -17,6 +17,7 @@ from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import CHANGE, images, template_of
 from pgherd.plan.members.node_drain import moves_alone
+from pgherd.plan.members.resize import resizable, why_not_in_place
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.steps import Manifest
 from pgherd.plan.volumes.kept_data import is_initialized
@@ -43,12 +44,18 @@ RECREATE_POD = (
     ),
     TEMPLATE := Cause(
         "the pod template changed",
-        "The manifest or the operator configuration changed a field of the pod, such as resources, environment, "
-        "labels, volumes, sidecars or scheduling. The message lists the fields. Annotations need no new pod.",
+        "The manifest or the operator configuration changed a field of the pod, such as environment, labels, "
+        "volumes, sidecars or scheduling. The message lists the fields. Annotations need no new pod. CPU and memory "
+        "need one only if the node does not support resizing in place.",
     ),
     IMAGE := Cause(
         "the image of container {container} changed to {image}",
         "A container has a new image. With `enable_lazy_spilo_upgrade`, this alone does not recreate a pod.",
+    ),
+    NO_RESIZE := Cause(
+        "it cannot be resized in place",
+        "CPU or memory changed, and the [resize](../changes.md#cpu-and-memory) is impossible, was refused, or took "
+        "more than two minutes. The message says which.",
     ),
     BOOTSTRAP := Cause(
         "bootstrap failed, and the bootstrap configuration changed",
@@ -89,7 +96,7 @@ def pods_to_recreate(cluster: Cluster) -> Mapping[str, str]:
     """Map each pod that must be recreated to the reason. Pods that are being removed are skipped."""
     lazy = bool(cluster.config.enable_lazy_spilo_upgrade)
     reasons = {
-        instance.name: template_reason(instance, cluster.statefulset, lazy=lazy)
+        instance.name: _outdated_reason(cluster, instance, lazy=lazy)
         or _bootstrap_reason(cluster, instance)
         or _drain_reason(cluster, instance)
         for instance in cluster.observed.instances
@@ -119,6 +126,17 @@ def template_reason(instance: Instance, statefulset: Manifest, *, lazy: bool) ->
             if instance.images.get(name, image) != image:
                 return IMAGE.reason(container=name, image=image)
     return ""
+
+
+def _outdated_reason(cluster: Cluster, instance: Instance, *, lazy: bool) -> str:
+    """Like :func:`template_reason`, but CPU and memory count only if they cannot change in place."""
+    pod = resizable(cluster, instance)
+    if pod is None:
+        return template_reason(instance, cluster.statefulset, lazy=lazy)
+    resized = replace(instance, template=template_of(cluster.statefulset))
+    if reason := template_reason(resized, cluster.statefulset, lazy=lazy):
+        return reason
+    return NO_RESIZE.reason(reason) if (reason := why_not_in_place(cluster, pod)) else ""
 
 
 def _bootstrap_reason(cluster: Cluster, instance: Instance) -> str:
