@@ -125,7 +125,9 @@ class Events:
         self.machine.kill_pod(primary)
 
     def pod_deleted(self, primary: str) -> None:
+        """The pod serves its clients until it has written a checkpoint."""
         self.cluster.api.call("DELETE", f"{self.cluster.core}/pods/{primary}")
+        eventually(lambda: self.cluster.primary() not in ("", primary), "another member leads")
 
     def postgresql_killed(self, primary: str) -> None:
         signal_all(self._postgresql(primary), signal.SIGKILL)
@@ -170,7 +172,7 @@ def measure(events: Events, clients: Clients, options: argparse.Namespace) -> No
             clients.have_all_written(options.clients)
             clients.round = Round()
             event(events.cluster.primary())
-            time.sleep(2)  # a deleted pod serves its clients a moment longer
+            time.sleep(2)  # the clients notice the event a moment later
             clients.have_all_written(options.clients)
             rounds.append(clients.round)
         report(name, rounds)

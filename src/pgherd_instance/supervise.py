@@ -4,7 +4,8 @@ Invariant: it exits only after all other processes of the pod. It is PID 1 or, w
 subreaper. So it adopts every orphan, and having no children proves that no process is left.
 
 * SIGTERM, SIGINT and SIGQUIT are forwarded as SIGTERM: Patroni stops PostgreSQL cleanly and releases the leader lock.
-  The only timeout is the pod's grace period, which the node enforces.
+  A primary first writes a checkpoint, unless a second signal arrives. The only timeout is the pod's grace period,
+  which the node enforces.
 * SIGHUP or a changed certificate makes Patroni reload.
 * If Patroni dies, the postmaster is stopped at once, and then all other processes. The supervisor exits with Patroni's
   status, so that the node restarts the container.
@@ -35,7 +36,7 @@ from typing import Protocol
 from pgherd_instance import LOG_FORMAT, signals
 from pgherd_instance.main import reexec, termination_log, volume_lock, watchdog
 from pgherd_instance.main.backup_timer import BackupTimer
-from pgherd_instance.main.helpers import Archiver, Sampler, UpgradeHelper
+from pgherd_instance.main.helpers import Archiver, Checkpoint, Sampler, UpgradeHelper
 from pgherd_instance.server import postmaster
 from pgherd_instance.signals import STOP, bound_to_this
 
@@ -105,6 +106,7 @@ def _wait(
 ) -> tuple[int, bool]:
     """Supervise Patroni. Return (its shell-style exit status, True if PostgreSQL may shut down cleanly)."""
     asked = restarting = False
+    checkpoint: Checkpoint | None = None
     while True:
         status = _reap(patroni)
         if status is not None:
@@ -120,16 +122,20 @@ def _wait(
             os.kill(patroni, signal.SIGKILL)
             is_stopping = asked and not restarting
             return 128 + signal.SIGKILL if is_stopping else HUNG, False
+        if checkpoint is not None and not checkpoint.is_worth_waiting_for():
+            checkpoint = None
+            os.kill(patroni, signal.SIGTERM)
         for helper in () if asked else helpers:
             helper.tick()
-        number = signals.wait(
-            CERTIFICATE_INTERVAL if time_left == watchdog.NEVER else min(time_left, DEADLINE_INTERVAL)
-        )
+        is_primary = time_left != watchdog.NEVER
+        number = signals.wait(min(time_left, DEADLINE_INTERVAL) if is_primary or checkpoint else CERTIFICATE_INTERVAL)
         if number in STOP:
             if not asked:
                 logger.info("stopping: Patroni stops PostgreSQL and releases the leader lease")
+            checkpoint = Checkpoint(bound_to_this()) if is_primary and not asked else None
             asked, restarting = True, False
-            os.kill(patroni, signal.SIGTERM)
+            if checkpoint is None:
+                os.kill(patroni, signal.SIGTERM)
         elif number == signals.RESTART and not asked:
             logger.info("restarting: shutting down Patroni and PostgreSQL")
             asked = restarting = True

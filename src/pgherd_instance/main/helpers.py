@@ -6,6 +6,7 @@ This module stays in memory for the life of the pod, so it imports little.
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import subprocess
 import sys
@@ -16,6 +17,8 @@ from pathlib import Path
 from pgherd_instance.main.backup_timer import VARIABLE
 from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.upgrade import lock
+
+logger = logging.getLogger(__name__)
 
 SOCKET = "PGHERD_ARCHIVER_SOCKET"
 """Variable with the archiver's socket. Unset without an archive."""
@@ -114,3 +117,30 @@ class Sampler:
             self._process = subprocess.Popen(
                 [sys.executable, "-m", "pgherd_instance", "sampler"], preexec_fn=self._begin
             )
+
+
+CHECKPOINT_LIMIT = 10.0
+"""Seconds that a stopping primary waits for its checkpoint. Most of the pod's grace period must remain."""
+
+
+class Checkpoint:
+    """A checkpoint before a primary shuts down. ``begin`` is the child's ``preexec_fn``.
+
+    During the shutdown checkpoint, clients wait and Patroni does not renew the leader lock. During this one, both
+    continue, and it leaves little for the other to write.
+    """
+
+    def __init__(self, begin: Callable[[], None]) -> None:
+        self._deadline = time.monotonic() + CHECKPOINT_LIMIT
+        self._process: subprocess.Popen[bytes] | None = None
+        # A failed fork must not prevent the shutdown.
+        with contextlib.suppress(OSError):
+            self._process = subprocess.Popen([sys.executable, "-m", "pgherd_instance", "checkpoint"], preexec_fn=begin)
+
+    def is_worth_waiting_for(self) -> bool:
+        if self._process is None or self._process.poll() is not None:
+            return False
+        if time.monotonic() < self._deadline:
+            return True
+        logger.warning("the checkpoint takes longer than %.0f s; shutting down without it", CHECKPOINT_LIMIT)
+        return False

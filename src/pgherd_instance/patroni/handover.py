@@ -1,7 +1,10 @@
-"""Saves up to two seconds when a primary shuts down and hands over the leader lock.
+"""Saves up to four seconds when the leader lock moves to another member.
 
-Patroni checks once a second whether the shutdown checkpoint is written, and then always gives the replicas another
-second to receive it. Both usually take milliseconds. The conditions for releasing the lock stay the same.
+The old primary checks once a second whether its shutdown checkpoint is written, and then always gives the replicas
+another second to receive it. Both usually take milliseconds. The conditions for releasing the lock stay the same.
+
+The new primary sleeps for two seconds after it has chosen a synchronous standby, and labels its pod only afterwards. A
+Service that selects by this label would have no endpoint in that time.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from typing import Any
 
 import patroni.postgresql
 from patroni.ha import Ha
+from patroni.postgresql.misc import PostgresqlRole
 
 POLL_INTERVAL = 0.1
 
@@ -21,7 +25,7 @@ def install() -> None:
     """Patch Patroni before it starts."""
     assert patroni.postgresql.STOP_POLLING_INTERVAL
     patroni.postgresql.STOP_POLLING_INTERVAL = POLL_INTERVAL
-    initialize = Ha.__init__
+    initialize, synchronize = Ha.__init__, Ha.process_sync_replication
 
     def with_quick_stop(self: Any, *arguments: Any) -> None:
         initialize(self, *arguments)
@@ -34,7 +38,13 @@ def install() -> None:
 
         self.state_handler.stop = quick_stop
 
-    Ha.__init__ = with_quick_stop
+    def label_first(self: Any) -> None:
+        member = self.cluster.get_member(self.state_handler.name, False)
+        if member is not None and member.data.get("role") != PostgresqlRole.PRIMARY:
+            self.touch_member()
+        synchronize(self)
+
+    Ha.__init__, Ha.process_sync_replication = with_quick_stop, label_first
 
 
 def _without_fixed_pause(ha: Any, on_shutdown: FunctionType) -> Callable[[int, int], None]:
