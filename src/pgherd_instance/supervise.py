@@ -127,11 +127,12 @@ def _wait(
             os.kill(patroni, signal.SIGTERM)
         for helper in () if asked else helpers:
             helper.tick()
-        is_primary = time_left != watchdog.NEVER
-        number = signals.wait(min(time_left, DEADLINE_INTERVAL) if is_primary or checkpoint else CERTIFICATE_INTERVAL)
+        has_deadline = time_left != watchdog.NEVER or checkpoint is not None
+        number = signals.wait(min(time_left, DEADLINE_INTERVAL) if has_deadline else CERTIFICATE_INTERVAL)
         if number in STOP:
             if not asked:
                 logger.info("stopping: Patroni stops PostgreSQL and releases the leader lease")
+            is_primary = deadline.get() != watchdog.NEVER
             checkpoint = Checkpoint(bound_to_this()) if is_primary and not asked else None
             asked, restarting = True, False
             if checkpoint is None:

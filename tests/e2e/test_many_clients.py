@@ -152,6 +152,7 @@ def test_clients_wait_while_the_data_is_swapped(new_cluster: Callable[[], Cluste
         cluster.change(postgresql={"version": "17"})
         cluster.wait_settled(members=2)
         clients.goes_on()
+        assert ask(cluster, "Confirm", "for-good")["phase"] == "Succeeded"
         cluster.change(numberOfInstances=1)
         cluster.wait_settled(members=1)
         cluster.change(env=[{"name": "COLOUR", "value": "blue"}])

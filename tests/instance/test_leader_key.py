@@ -23,7 +23,7 @@ def test_a_primary_that_is_stopped_while_no_replica_streams(pods: Pods) -> None:
     messages = "".join(file.read_text() for file in sorted(primary.data.parent.glob("pg_log/*.csv")))
     last = messages.rpartition("CREATE TABLE written")[2]
     is_early = re.search("checkpoint starting: .*force.*checkpoint complete.*fast shutdown request", last, re.DOTALL)
-    assert is_early or "the checkpoint takes longer" in primary.log(), last
+    assert is_early or "the checkpoint takes longer" in primary.log(), primary.log()
     primary.start()
     wait("it leads again", primary.is_primary, primary, replica)
     assert primary.sql("SELECT to_regclass('written')") == "written"

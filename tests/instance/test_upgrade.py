@@ -140,8 +140,14 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
         "PATCH", f"configmaps/{scope}-leader", {"metadata": {"annotations": {"failsafe": json.dumps({first.name: ""})}}}
     )
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
+    # The leader stops last. The position of its data must not make the kept data look like a lagging replica.
+    (checkpointer,) = first.running("checkpointer")
+    os.kill(checkpointer, signal.SIGSTOP)
     pods.api.call("PATCH", f"configmaps/{scope}-config", annotations)
+    wait("the keeper runs on its previous data", lambda: version(third) == SOURCE, *made)
+    os.kill(checkpointer, signal.SIGCONT)
     wait("the previous version serves", lambda: serves(third, SOURCE), *made)
+    assert "keeping the leader key" not in first.log().rpartition("system ID mismatch")[2]
     assert "failsafe" not in pods.api.call("GET", f"configmaps/{scope}-leader")["metadata"]["annotations"]
     for replica in (first, second):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, SOURCE), *made)

@@ -7,6 +7,9 @@ after the ``ttl``, as after a crash.
 
 With synchronous replication, only members that have every acknowledged commit can be promoted, so the key is released
 at once. The same holds for a standby cluster, whose source has all commits.
+
+During a rollback, the key is also released at once, and no WAL position is published. It belongs to the abandoned data,
+and would make the member with the kept data look like a lagging replica forever.
 """
 
 from __future__ import annotations
@@ -16,6 +19,8 @@ from typing import Any
 
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni.ha import Ha
+
+from pgherd_instance.patroni.upgrades import has_other_data
 
 logger = logging.getLogger(__name__)
 
@@ -35,7 +40,11 @@ def install() -> None:
             )
             return False
 
-        self.dcs.delete_leader = release_if_received
+        if has_other_data(self):
+            self.dcs.delete_leader = lambda leader, _last_lsn=None: release(leader)
+            self.dcs.write_leader_optime = lambda _last_lsn: None
+        else:
+            self.dcs.delete_leader = release_if_received
         shutdown(self)
 
     Ha.shutdown = keeping_the_key

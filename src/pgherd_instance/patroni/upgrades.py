@@ -24,6 +24,12 @@ def install() -> None:
     _keep_upgrade_slots()
 
 
+def has_other_data(ha: Any) -> bool:
+    """Return True if the DCS names other data than this member runs."""
+    desired = ha.cluster.initialize if ha.cluster else None
+    return bool(desired and ha.sysid_valid(desired) and ha.state_handler.sysid != desired)
+
+
 def _exit_on_identifier_mismatch() -> None:
     cycle = Ha._run_cycle
 
@@ -31,8 +37,7 @@ def _exit_on_identifier_mismatch() -> None:
         try:
             return cycle(self)
         except SystemExit:
-            desired = self.cluster.initialize if self.cluster else None
-            if desired and self.sysid_valid(desired) and self.state_handler.sysid != desired:
+            if has_other_data(self):
                 raise SystemExit(OTHER_DATA) from None
             raise
 
