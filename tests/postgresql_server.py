@@ -24,7 +24,9 @@ UNPRIVILEGED_ID = 65534
 
 
 def binaries(major: int) -> Path:
-    """``bin`` and ``lib`` of a major, downloaded once per machine and user."""
+    """``bin`` and ``lib`` of a major, downloaded once per machine and user, or from ``$POSTGRESQL_<major>``."""
+    if installed := os.environ.get(f"POSTGRESQL_{major}"):
+        return Path(installed)
     cache = Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}"
     cache.mkdir(mode=0o755, exist_ok=True)
     return ensure_postgresql(major, cache)

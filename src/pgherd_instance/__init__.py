@@ -11,6 +11,7 @@ configuration, and supervises Patroni. The contract is the only link to the oper
 * ``sampler`` records the server's load, forwards its log and serves its metrics.
 * ``archive`` takes and verifies base backups. ``dumps`` takes and restores logical backups.
 * ``upgrade`` and ``logical_upgrade`` change the major version. ``upgrade`` also restores in place.
+* ``transfer`` imports and exports running databases.
 
 ``supervise``, ``token_login``, ``patroni`` and ``pooler`` are started with ``python -m``, so their names must stay.
 """

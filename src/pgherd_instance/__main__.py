@@ -38,6 +38,7 @@ COMMANDS = {
     "logical-backup": "pgherd_instance.dumps.logical_backup:main",
     "sampler": "pgherd_instance.sampler.main:main",
     "slow": "pgherd_instance.sampler.slow:main",
+    "transfer": "pgherd_instance.transfer.main:main",
 }
 FATAL_COMMANDS = ("run", "clone-from-archive", "clone-from-primary", "from-archive")
 """If one of these commands fails, there is no data to start with and the container exits."""

@@ -18,6 +18,8 @@ from pgherd.errors import ManifestError, PgherdError, Unreachable
 OPERATIONS = ["switchover", "failover", "restart", "reload", "rebuild", "pause", "resume", "upgrade", "move"]
 COMMANDS = ["get", "status", "apply", "delete", "logs", "psql", "password", "plan", "now", *OPERATIONS, "run", "doctor"]
 COMMANDS += [
+    "import",
+    "export",
     "promote",
     "demote",
     "backups",

@@ -12,7 +12,8 @@ from pgherd.plan.operations.operations import ACTIONS
 
 
 def test_every_operation_is_listed_or_restarts_nothing() -> None:
-    assert ACTIONS.keys() ^ OPERATIONS.keys() == {"Backup", "Confirm", "Pause", "Promote", "Reload", "Resume"}
+    quiet = {"Backup", "Confirm", "Export", "Import", "Pause", "Promote", "Reload", "Resume"}
+    assert ACTIONS.keys() ^ OPERATIONS.keys() == quiet
     assert set(DISTURBING) - OPERATIONS.keys() == {"Promote"}
 
 

@@ -61,6 +61,8 @@ spec:
                 - Demote
                 - Move
                 - Restore
+                - Import
+                - Export
                 description: Action to perform. `Switchover` makes a replica the primary. `Failover` promotes a member when
                   there is no leader. `Restart` and `Reload` apply to PostgreSQL on one member or all. `Rebuild` reinitializes
                   a replica. `Pause` and `Resume` turn Patroni's maintenance mode on and off. `Upgrade` is created by the
@@ -69,6 +71,7 @@ spec:
                   the password of one role, or of all roles with rotation. `Backup` takes a full base backup. `Promote` and
                   `Demote` force a cluster to accept writes or to follow `spec.standby`, even if the check of its source fails
                   or the source is unreachable. `Move` gives each member a new volume with the class and size in the manifest.
+                  The operator creates `Import` and `Export` for `spec.import` and `spec.export`.
               arguments:
                 type: object
                 additionalProperties:

@@ -124,7 +124,7 @@ spec:
                               items:
                                 type: string
                               description: values is an array of string values.
-                          required: &id019
+                          required: &id021
                           - key
                           - operator
                         description: matchExpressions is a list of label selector requirements.
@@ -255,7 +255,7 @@ spec:
                     description: Pods per pooler.
                   resources:
                     type: object
-                    properties: &id017
+                    properties: &id019
                       limits:
                         type: object
                         properties: &id001
@@ -377,7 +377,7 @@ spec:
                             optional:
                               type: boolean
                               description: Specify whether the ConfigMap or its key must be defined.
-                          required: &id002
+                          required: &id004
                           - key
                           description: Selects a key of a ConfigMap.
                         fieldRef:
@@ -390,7 +390,7 @@ spec:
                             fieldPath:
                               type: string
                               description: Path of the field to select in the specified API version.
-                          required: &id003
+                          required: &id005
                           - fieldPath
                           description: 'Selects a field of the pod: supports metadata.name, metadata.namespace, `metadata.labels[''<KEY>'']`,
                             `metadata.annotations[''<KEY>'']`, spec.nodeName, spec.serviceAccountName, status.hostIP, status.podIP,
@@ -412,7 +412,7 @@ spec:
                             volumeName:
                               type: string
                               description: The name of the volume mount containing the env file.
-                          required: &id004
+                          required: &id006
                           - key
                           - path
                           - volumeName
@@ -425,7 +425,7 @@ spec:
                               type: string
                               description: 'Container name: required for volumes, optional for env vars.'
                             divisor:
-                              anyOf: &id005
+                              anyOf: &id007
                               - type: integer
                               - type: string
                               x-kubernetes-int-or-string: true
@@ -434,7 +434,7 @@ spec:
                             resource:
                               type: string
                               description: 'Required: resource to select.'
-                          required: &id006
+                          required: &id008
                           - resource
                           description: 'Selects a resource of the container: only resources limits and requests (limits.cpu,
                             limits.memory, limits.ephemeral-storage, requests.cpu, requests.memory and requests.ephemeral-storage)
@@ -453,11 +453,11 @@ spec:
                             optional:
                               type: boolean
                               description: Specify whether the Secret or its key must be defined.
-                          required: &id007
+                          required: &id009
                           - key
                           description: Selects a key of a secret in the pod's namespace.
                       description: Source for the environment variable's value.
-                  required: &id008
+                  required: &id010
                   - name
                 description: Environment variables of the Postgres container; cannot override operator-set names (compared
                   case-insensitively), override all global sources.
@@ -494,6 +494,51 @@ spec:
                       x-kubernetes-map-type: atomic
                       description: The Secret to select from.
                 description: envFrom of the Postgres container, passed through.
+              export:
+                type: object
+                properties: &id002
+                  secretName:
+                    type: string
+                    description: 'Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`.
+                      Keep it until the operation has ended.'
+                  address:
+                    type: string
+                    description: '`HOST:PORT` at which the other server reaches this cluster''s primary. An export needs it,
+                      and so does the way back of an import.'
+                  databases:
+                    type: array
+                    items:
+                      type: string
+                    description: Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the
+                      URL of an import, or else all except `postgres`.
+                  maxRetainedWal:
+                    type: string
+                    pattern: ^[1-9]\d{0,5}[MG]i?$
+                    description: WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are
+                      dropped to free the source's disk. Another value starts the copy again.
+                  method:
+                    type: string
+                    enum:
+                    - logical
+                    - dump
+                    description: '`logical` (default) replicates while clients write. `dump` needs no replication, and stops
+                      writes for the whole copy.'
+                  stage:
+                    type: string
+                    enum:
+                    - follow
+                    - switch
+                    - back
+                    - confirm
+                    description: '`follow` (default) copies, compares and keeps replicating. `switch` then moves the writes
+                      to the target. After that, `back` returns them to the source, and `confirm` ends the replication.'
+                  wayBack:
+                    type: boolean
+                    description: Replicate to the source after the switch, so that `back` loses no row.
+                required: &id003
+                - secretName
+                description: 'Move this cluster''s databases to another PostgreSQL server while clients keep writing: `pgherd
+                  export`.'
               fastFailover:
                 type: boolean
                 description: With asynchronous replication, promote a replica as soon as the primary's pod is known to have
@@ -547,6 +592,12 @@ spec:
                 type: boolean
                 description: Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no
                   other field has to change. Remove the field or set it to false to start the cluster again.
+              import:
+                type: object
+                properties: *id002
+                required: *id003
+                description: 'Move databases from any PostgreSQL server into this cluster while clients keep writing: `pgherd
+                  import`.'
               initContainers:
                 type: array
                 items:
@@ -596,7 +647,7 @@ spec:
                                   optional:
                                     type: boolean
                                     description: Specify whether the ConfigMap or its key must be defined.
-                                required: *id002
+                                required: *id004
                                 description: Selects a key of a ConfigMap.
                               fieldRef:
                                 type: object
@@ -608,7 +659,7 @@ spec:
                                   fieldPath:
                                     type: string
                                     description: Path of the field to select in the specified API version.
-                                required: *id003
+                                required: *id005
                                 description: 'Selects a field of the pod: supports metadata.name, metadata.namespace, `metadata.labels[''<KEY>'']`,
                                   `metadata.annotations[''<KEY>'']`, spec.nodeName, spec.serviceAccountName, status.hostIP,
                                   status.podIP, status.podIPs.'
@@ -629,7 +680,7 @@ spec:
                                   volumeName:
                                     type: string
                                     description: The name of the volume mount containing the env file.
-                                required: *id004
+                                required: *id006
                                 description: FileKeyRef selects a key of the env file.
                               resourceFieldRef:
                                 type: object
@@ -639,14 +690,14 @@ spec:
                                     type: string
                                     description: 'Container name: required for volumes, optional for env vars.'
                                   divisor:
-                                    anyOf: *id005
+                                    anyOf: *id007
                                     x-kubernetes-int-or-string: true
                                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                                     description: Specifies the output format of the exposed resources, defaults to "1".
                                   resource:
                                     type: string
                                     description: 'Required: resource to select.'
-                                required: *id006
+                                required: *id008
                                 description: 'Selects a resource of the container: only resources limits and requests (limits.cpu,
                                   limits.memory, limits.ephemeral-storage, requests.cpu, requests.memory and requests.ephemeral-storage)
                                   are currently supported.'
@@ -664,10 +715,10 @@ spec:
                                   optional:
                                     type: boolean
                                     description: Specify whether the Secret or its key must be defined.
-                                required: *id007
+                                required: *id009
                                 description: Selects a key of a secret in the pod's namespace.
                             description: Source for the environment variable's value.
-                        required: *id008
+                        required: *id010
                       description: List of environment variables to set in the container.
                     envFrom:
                       type: array
@@ -745,7 +796,7 @@ spec:
                                       value:
                                         type: string
                                         description: The header field value.
-                                    required: &id009
+                                    required: &id011
                                     - name
                                     - value
                                   description: Custom headers to set in the request.
@@ -753,7 +804,7 @@ spec:
                                   type: string
                                   description: Path to access on the HTTP server.
                                 port:
-                                  anyOf: &id010
+                                  anyOf: &id012
                                   - type: integer
                                   - type: string
                                   x-kubernetes-int-or-string: true
@@ -761,7 +812,7 @@ spec:
                                 scheme:
                                   type: string
                                   description: Scheme to use for connecting to the host.
-                              required: &id011
+                              required: &id013
                               - port
                               description: HTTPGet specifies an HTTP GET request to perform.
                             sleep:
@@ -771,7 +822,7 @@ spec:
                                   type: integer
                                   format: int64
                                   description: Seconds is the number of seconds to sleep.
-                              required: &id012
+                              required: &id014
                               - seconds
                               description: Sleep represents a duration that the container should sleep.
                             tcpSocket:
@@ -781,12 +832,12 @@ spec:
                                   type: string
                                   description: 'Optional: Host name to connect to, defaults to the pod IP.'
                                 port:
-                                  anyOf: &id013
+                                  anyOf: &id015
                                   - type: integer
                                   - type: string
                                   x-kubernetes-int-or-string: true
                                   description: Number or name of the port to access on the container.
-                              required: &id014
+                              required: &id016
                               - port
                               description: Deprecated.
                           description: PostStart is called immediately after a container is created.
@@ -823,19 +874,19 @@ spec:
                                       value:
                                         type: string
                                         description: The header field value.
-                                    required: *id009
+                                    required: *id011
                                   description: Custom headers to set in the request.
                                 path:
                                   type: string
                                   description: Path to access on the HTTP server.
                                 port:
-                                  anyOf: *id010
+                                  anyOf: *id012
                                   x-kubernetes-int-or-string: true
                                   description: Name or number of the port to access on the container.
                                 scheme:
                                   type: string
                                   description: Scheme to use for connecting to the host.
-                              required: *id011
+                              required: *id013
                               description: HTTPGet specifies an HTTP GET request to perform.
                             sleep:
                               type: object
@@ -844,7 +895,7 @@ spec:
                                   type: integer
                                   format: int64
                                   description: Seconds is the number of seconds to sleep.
-                              required: *id012
+                              required: *id014
                               description: Sleep represents a duration that the container should sleep.
                             tcpSocket:
                               type: object
@@ -853,10 +904,10 @@ spec:
                                   type: string
                                   description: 'Optional: Host name to connect to, defaults to the pod IP.'
                                 port:
-                                  anyOf: *id013
+                                  anyOf: *id015
                                   x-kubernetes-int-or-string: true
                                   description: Number or name of the port to access on the container.
-                              required: *id014
+                              required: *id016
                               description: Deprecated.
                           description: PreStop is called immediately before a container is terminated due to an API request
                             or management event such as liveness/startup probe failure, preemption, resource contention, etc.
@@ -894,7 +945,7 @@ spec:
                               description: Service is the name of the service to place in the gRPC HealthCheckRequest (see
                                 https://github.com/grpc/grpc/blob/master/doc/health-checking.md).
                               default: ''
-                          required: &id015
+                          required: &id017
                           - port
                           description: GRPC specifies a GRPC HealthCheckRequest.
                         httpGet:
@@ -916,19 +967,19 @@ spec:
                                   value:
                                     type: string
                                     description: The header field value.
-                                required: *id009
+                                required: *id011
                               description: Custom headers to set in the request.
                             path:
                               type: string
                               description: Path to access on the HTTP server.
                             port:
-                              anyOf: *id010
+                              anyOf: *id012
                               x-kubernetes-int-or-string: true
                               description: Name or number of the port to access on the container.
                             scheme:
                               type: string
                               description: Scheme to use for connecting to the host.
-                          required: *id011
+                          required: *id013
                           description: HTTPGet specifies an HTTP GET request to perform.
                         initialDelaySeconds:
                           type: integer
@@ -950,10 +1001,10 @@ spec:
                               type: string
                               description: 'Optional: Host name to connect to, defaults to the pod IP.'
                             port:
-                              anyOf: *id013
+                              anyOf: *id015
                               x-kubernetes-int-or-string: true
                               description: Number or name of the port to access on the container.
-                          required: *id014
+                          required: *id016
                           description: TCPSocket specifies a connection to a TCP port.
                         terminationGracePeriodSeconds:
                           type: integer
@@ -995,7 +1046,7 @@ spec:
                             type: string
                             description: Protocol for port.
                             default: TCP
-                        required: &id018
+                        required: &id020
                         - containerPort
                       description: List of ports to expose from the container.
                     readinessProbe:
@@ -1028,7 +1079,7 @@ spec:
                               description: Service is the name of the service to place in the gRPC HealthCheckRequest (see
                                 https://github.com/grpc/grpc/blob/master/doc/health-checking.md).
                               default: ''
-                          required: *id015
+                          required: *id017
                           description: GRPC specifies a GRPC HealthCheckRequest.
                         httpGet:
                           type: object
@@ -1049,19 +1100,19 @@ spec:
                                   value:
                                     type: string
                                     description: The header field value.
-                                required: *id009
+                                required: *id011
                               description: Custom headers to set in the request.
                             path:
                               type: string
                               description: Path to access on the HTTP server.
                             port:
-                              anyOf: *id010
+                              anyOf: *id012
                               x-kubernetes-int-or-string: true
                               description: Name or number of the port to access on the container.
                             scheme:
                               type: string
                               description: Scheme to use for connecting to the host.
-                          required: *id011
+                          required: *id013
                           description: HTTPGet specifies an HTTP GET request to perform.
                         initialDelaySeconds:
                           type: integer
@@ -1083,10 +1134,10 @@ spec:
                               type: string
                               description: 'Optional: Host name to connect to, defaults to the pod IP.'
                             port:
-                              anyOf: *id013
+                              anyOf: *id015
                               x-kubernetes-int-or-string: true
                               description: Number or name of the port to access on the container.
-                          required: *id014
+                          required: *id016
                           description: TCPSocket specifies a connection to a TCP port.
                         terminationGracePeriodSeconds:
                           type: integer
@@ -1318,7 +1369,7 @@ spec:
                               description: Service is the name of the service to place in the gRPC HealthCheckRequest (see
                                 https://github.com/grpc/grpc/blob/master/doc/health-checking.md).
                               default: ''
-                          required: *id015
+                          required: *id017
                           description: GRPC specifies a GRPC HealthCheckRequest.
                         httpGet:
                           type: object
@@ -1339,19 +1390,19 @@ spec:
                                   value:
                                     type: string
                                     description: The header field value.
-                                required: *id009
+                                required: *id011
                               description: Custom headers to set in the request.
                             path:
                               type: string
                               description: Path to access on the HTTP server.
                             port:
-                              anyOf: *id010
+                              anyOf: *id012
                               x-kubernetes-int-or-string: true
                               description: Name or number of the port to access on the container.
                             scheme:
                               type: string
                               description: Scheme to use for connecting to the host.
-                          required: *id011
+                          required: *id013
                           description: HTTPGet specifies an HTTP GET request to perform.
                         initialDelaySeconds:
                           type: integer
@@ -1373,10 +1424,10 @@ spec:
                               type: string
                               description: 'Optional: Host name to connect to, defaults to the pod IP.'
                             port:
-                              anyOf: *id013
+                              anyOf: *id015
                               x-kubernetes-int-or-string: true
                               description: Number or name of the port to access on the container.
-                          required: *id014
+                          required: *id016
                           description: TCPSocket specifies a connection to a TCP port.
                         terminationGracePeriodSeconds:
                           type: integer
@@ -1492,7 +1543,7 @@ spec:
                         type: string
                         description: Service is the name of the service to place in the gRPC HealthCheckRequest (see https://github.com/grpc/grpc/blob/master/doc/health-checking.md).
                         default: ''
-                    required: *id015
+                    required: *id017
                     description: GRPC specifies a GRPC HealthCheckRequest.
                   httpGet:
                     type: object
@@ -1513,19 +1564,19 @@ spec:
                             value:
                               type: string
                               description: The header field value.
-                          required: *id009
+                          required: *id011
                         description: Custom headers to set in the request.
                       path:
                         type: string
                         description: Path to access on the HTTP server.
                       port:
-                        anyOf: *id010
+                        anyOf: *id012
                         x-kubernetes-int-or-string: true
                         description: Name or number of the port to access on the container.
                       scheme:
                         type: string
                         description: Scheme to use for connecting to the host.
-                    required: *id011
+                    required: *id013
                     description: HTTPGet specifies an HTTP GET request to perform.
                   initialDelaySeconds:
                     type: integer
@@ -1546,10 +1597,10 @@ spec:
                         type: string
                         description: 'Optional: Host name to connect to, defaults to the pod IP.'
                       port:
-                        anyOf: *id013
+                        anyOf: *id015
                         x-kubernetes-int-or-string: true
                         description: Number or name of the port to access on the container.
-                    required: *id014
+                    required: *id016
                     description: TCPSocket specifies a connection to a TCP port.
                   terminationGracePeriodSeconds:
                     type: integer
@@ -1624,7 +1675,7 @@ spec:
                                     items:
                                       type: string
                                     description: An array of string values.
-                                required: &id016
+                                required: &id018
                                 - key
                                 - operator
                               description: A list of node selector requirements by node's labels.
@@ -1646,7 +1697,7 @@ spec:
                                     items:
                                       type: string
                                     description: An array of string values.
-                                required: *id016
+                                required: *id018
                               description: A list of node selector requirements by node's fields.
                           description: A node selector term, associated with the corresponding weight.
                         weight:
@@ -1687,7 +1738,7 @@ spec:
                                     items:
                                       type: string
                                     description: An array of string values.
-                                required: *id016
+                                required: *id018
                               description: A list of node selector requirements by node's labels.
                             matchFields:
                               type: array
@@ -1707,7 +1758,7 @@ spec:
                                     items:
                                       type: string
                                     description: An array of string values.
-                                required: *id016
+                                required: *id018
                               description: A list of node selector requirements by node's fields.
                         description: Required.
                     required:
@@ -1859,7 +1910,7 @@ spec:
                 description: Overrides for the replica and replica pooler service.
               resources:
                 type: object
-                properties: *id017
+                properties: *id019
                 description: Requests and limits of the database container. The operator configuration sets defaults, minimum
                   limits and maximum requests; a limit below its request is raised to it.
               schedulerName:
@@ -1909,7 +1960,7 @@ spec:
                                   optional:
                                     type: boolean
                                     description: Specify whether the ConfigMap or its key must be defined.
-                                required: *id002
+                                required: *id004
                                 description: Selects a key of a ConfigMap.
                               fieldRef:
                                 type: object
@@ -1921,7 +1972,7 @@ spec:
                                   fieldPath:
                                     type: string
                                     description: Path of the field to select in the specified API version.
-                                required: *id003
+                                required: *id005
                                 description: 'Selects a field of the pod: supports metadata.name, metadata.namespace, `metadata.labels[''<KEY>'']`,
                                   `metadata.annotations[''<KEY>'']`, spec.nodeName, spec.serviceAccountName, status.hostIP,
                                   status.podIP, status.podIPs.'
@@ -1942,7 +1993,7 @@ spec:
                                   volumeName:
                                     type: string
                                     description: The name of the volume mount containing the env file.
-                                required: *id004
+                                required: *id006
                                 description: FileKeyRef selects a key of the env file.
                               resourceFieldRef:
                                 type: object
@@ -1952,14 +2003,14 @@ spec:
                                     type: string
                                     description: 'Container name: required for volumes, optional for env vars.'
                                   divisor:
-                                    anyOf: *id005
+                                    anyOf: *id007
                                     x-kubernetes-int-or-string: true
                                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                                     description: Specifies the output format of the exposed resources, defaults to "1".
                                   resource:
                                     type: string
                                     description: 'Required: resource to select.'
-                                required: *id006
+                                required: *id008
                                 description: 'Selects a resource of the container: only resources limits and requests (limits.cpu,
                                   limits.memory, limits.ephemeral-storage, requests.cpu, requests.memory and requests.ephemeral-storage)
                                   are currently supported.'
@@ -1977,10 +2028,10 @@ spec:
                                   optional:
                                     type: boolean
                                     description: Specify whether the Secret or its key must be defined.
-                                required: *id007
+                                required: *id009
                                 description: Selects a key of a secret in the pod's namespace.
                             description: Source for the environment variable's value.
-                        required: *id008
+                        required: *id010
                       description: Environment variables.
                     image:
                       type: string
@@ -2011,11 +2062,11 @@ spec:
                             type: string
                             description: Protocol for port.
                             default: TCP
-                        required: *id018
+                        required: *id020
                       description: Container ports.
                     resources:
                       type: object
-                      properties: *id017
+                      properties: *id019
                       description: Requests and limits of the sidecar.
                 description: Additional containers of the database pods. They get the data volume and the variables POD_NAME,
                   POD_NAMESPACE, POSTGRES_USER and POSTGRES_PASSWORD, which they cannot override. Refused while `enable_sidecars`
@@ -2202,7 +2253,7 @@ spec:
                                 items:
                                   type: string
                                 description: values is an array of string values.
-                            required: *id019
+                            required: *id021
                           description: matchExpressions is a list of label selector requirements.
                         matchLabels:
                           type: object

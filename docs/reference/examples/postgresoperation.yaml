@@ -13,8 +13,9 @@ spec:
   # restore, and `Confirm` deletes that data. `Rotate` changes the password of one role, or of all
   # roles with rotation. `Backup` takes a full base backup. `Promote` and `Demote` force a cluster to
   # accept writes or to follow `spec.standby`, even if the check of its source fails or the source is
-  # unreachable. `Move` gives each member a new volume with the class and size in the manifest.
-  action: "Restore"
+  # unreachable. `Move` gives each member a new volume with the class and size in the manifest. The
+  # operator creates `Import` and `Export` for `spec.import` and `spec.export`.
+  action: "Export"
   # `to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart`
   # and `Reload` default to all). `role`: the role that gets a new password (`Rotate`). For `Upgrade`:
   # `to` is the version, `strategy` = `logical` replicates to the new version before switching,

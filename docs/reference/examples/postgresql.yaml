@@ -173,6 +173,29 @@ spec:
   env: []
   # envFrom of the Postgres container, passed through.
   envFrom: []
+  # Move this cluster's databases to another PostgreSQL server while clients keep writing: `pgherd
+  # export`.
+  export:
+    # Secret whose key `url` connects to the other server:
+    # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
+    secretName: "example"
+    # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
+    # does the way back of an import.
+    address: "db.example.org:5432"
+    # Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of
+    # an import, or else all except `postgres`.
+    databases: ["example"]
+    # WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are dropped
+    # to free the source's disk. Another value starts the copy again.
+    maxRetainedWal: "100Mi"
+    # `logical` (default) replicates while clients write. `dump` needs no replication, and stops
+    # writes for the whole copy.
+    method: "logical"
+    # `follow` (default) copies, compares and keeps replicating. `switch` then moves the writes to the
+    # target. After that, `back` returns them to the source, and `confirm` ends the replication.
+    stage: "follow"
+    # Replicate to the source after the switch, so that `back` loses no row.
+    wayBack: true
   # With asynchronous replication, promote a replica as soon as the primary's pod is known to have
   # stopped. Transactions that the replica has not received are lost. By default the pod has `ttl`
   # seconds to return with all its data. Synchronous clusters lose nothing and always fail over
@@ -197,6 +220,29 @@ spec:
   # Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no
   # other field has to change. Remove the field or set it to false to start the cluster again.
   hibernated: true
+  # Move databases from any PostgreSQL server into this cluster while clients keep writing: `pgherd
+  # import`.
+  import:
+    # Secret whose key `url` connects to the other server:
+    # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
+    secretName: "example"
+    # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
+    # does the way back of an import.
+    address: "db.example.org:5432"
+    # Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of
+    # an import, or else all except `postgres`.
+    databases: ["example"]
+    # WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are dropped
+    # to free the source's disk. Another value starts the copy again.
+    maxRetainedWal: "100Mi"
+    # `logical` (default) replicates while clients write. `dump` needs no replication, and stops
+    # writes for the whole copy.
+    method: "logical"
+    # `follow` (default) copies, compares and keeps replicating. `switch` then moves the writes to the
+    # target. After that, `back` returns them to the source, and `confirm` ends the replication.
+    stage: "follow"
+    # Replicate to the source after the switch, so that `back` loses no row.
+    wayBack: true
   # Init containers, complete Kubernetes containers with name and image. Refused while
   # `enable_init_containers` is off.
   initContainers: []

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 
-from pgherd.act import certificates, members, objects, operations, poolers, superuser, upgrades, volumes
+from pgherd.act import certificates, members, objects, operations, poolers, superuser, transfers, upgrades, volumes
 from pgherd.act.clients import Clients, Target
 from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
@@ -36,6 +36,7 @@ from pgherd.plan.operations.steps import (
     RebuildMember,
     ReloadMember,
     RequestBackup,
+    RunTransfer,
     StartUpgrade,
     TakeOver,
 )
@@ -153,6 +154,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await upgrades.run(clients.kube, step)
         case RequestBackup():
             await operations.request_backup(clients.kube, step)
+        case RunTransfer():
+            await transfers.run(clients.kube, step)
         case CreateOperation():
             await operations.create(clients.kube, step)
         case ForOperation():

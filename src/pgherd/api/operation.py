@@ -33,6 +33,8 @@ Action = Literal[
     "Demote",
     "Move",
     "Restore",
+    "Import",
+    "Export",
 ]
 
 
@@ -58,7 +60,8 @@ class PostgresOperationSpec(ApiModel):
     data kept from before an upgrade or restore, and `Confirm` deletes that data. `Rotate` changes the password of one
     role, or of all roles with rotation. `Backup` takes a full base backup. `Promote` and `Demote` force a cluster to
     accept writes or to follow `spec.standby`, even if the check of its source fails or the source is unreachable.
-    `Move` gives each member a new volume with the class and size in the manifest.
+    `Move` gives each member a new volume with the class and size in the manifest. The operator creates `Import` and
+    `Export` for `spec.import` and `spec.export`.
     """
     arguments: dict[str, str] | None = None
     """`to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart` and `Reload`

@@ -22,6 +22,7 @@ from pgherd.cli.commands import (
     performance,
     recovery,
     standbys,
+    transfers,
 )
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import called_with
@@ -61,6 +62,7 @@ performance.add_to(app)
 changes.add_to(app)
 operations.add_to(app)
 recovery.add_to(app)
+transfers.add_to(app)
 manifests.add_to(app)
 operator.add_to(app)
 local.add_to(app)

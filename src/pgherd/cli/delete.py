@@ -10,6 +10,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.client.objects import Object, conditions_of
+from pgherd.client.operations.requests import of_cluster
 from pgherd.client.session import Session
 from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
@@ -18,6 +19,7 @@ from pgherd.errors import PgherdError
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview
+from pgherd.plan.operations import transfer
 
 GONE_WITHIN = 600.0
 
@@ -38,6 +40,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         if options.dry_run:
             _preview(await _outlook(session, name))
             return
+        await _require_no_transfer(session, name)
         if not options.yes:
             confirm(await _question(session, name), yes=False)
         labels = (await read_members(session, name, ask_patroni=False)).labels
@@ -50,6 +53,17 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         output.say(f"postgresqls.acid.zalan.do/{name} deleted")
         if archive:
             output.say(archive)
+
+
+async def _require_no_transfer(session: Session, name: str) -> None:
+    """Raise PgherdError during an import or export. Only the cluster can drop its slots on the other server."""
+    for operation in await of_cluster(session, name):
+        if operation.spec.action in transfer.ACTIONS and operation.status.phase == "Running" and operation.status.steps:
+            what = operation.spec.action.lower()
+            fix = (
+                f"pgherd {what} {name} --cancel, or --confirm after the switch; use kubectl if the other server is gone"
+            )
+            raise PgherdError(f"{name} has an unfinished {what}, whose slots would fill a disk. To fix: {fix}")
 
 
 async def _archive(session: Session, name: str, resource: Object) -> str:

@@ -19,6 +19,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
+from pgherd.plan.operations import transfer
 from pgherd.planning.passes import PlannedPass
 
 logger = logging.getLogger(__name__)
@@ -85,10 +86,16 @@ def _time_left(planned: PlannedPass) -> float | None:
 
 
 def _operation_waits(planned: PlannedPass) -> bool:
-    """True if an operation waits for members. Approvals and upgrades need no polling."""
+    """True if an operation waits for members, or has a worker that can fall silent.
+
+    Approvals and upgrades need no polling.
+    """
     return any(
-        operation.status.phase == Phase.PENDING
-        and operation.spec.approved is not False
-        and operation.spec.action != "Upgrade"
+        (
+            operation.status.phase == Phase.PENDING
+            and operation.spec.approved is not False
+            and operation.spec.action != "Upgrade"
+        )
+        or (operation.status.phase == Phase.RUNNING and operation.spec.action in transfer.ACTIONS)
         for operation in planned.observed.operations or ()
     )

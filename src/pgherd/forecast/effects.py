@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from typing import Any
 
 import msgspec
 
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
+from pgherd.facts import transfers
 from pgherd.facts.archive import TAG
 from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
@@ -41,6 +43,7 @@ from pgherd.plan.operations.steps import (
     RebuildMember,
     ReloadMember,
     RequestBackup,
+    RunTransfer,
     StartUpgrade,
     TakeOver,
     copy_of,
@@ -91,11 +94,10 @@ def take_effect(world: World, step: Step) -> None:
             _adjust_volume(world, step)
         case StartUpgrade() | ExchangeData() | TakeOver() | CopyBeside() | GiveUp():
             _advance(world, step)
-        case ForgetFormerData():
-            world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
-        case NameData():
-            _upgrade(world, int(step.version))
-            world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
+        case RunTransfer():
+            _transfer(world, step)
+        case ForgetFormerData() | NameData():
+            _drop_previous_data(world, step)
         case RecreatePod() | Delete(kind="Pod"):
             world.end_pod(step.name)
         case Delete():
@@ -212,6 +214,19 @@ def _upgrade(world: World, version: int) -> None:
         return replace(instance, status=status)
 
     world.change_instances(changed)
+
+
+def _drop_previous_data(world: World, step: ForgetFormerData | NameData) -> None:
+    if isinstance(step, NameData):
+        _upgrade(world, int(step.version))
+    world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
+
+
+def _transfer(world: World, step: RunTransfer) -> None:
+    """Let the worker reach the requested stage."""
+    phase = {"follow": "ready", "switch": "switched"}.get(step.request["stage"], "done")
+    text = json.dumps({"token": step.request["token"], "phase": phase, "message": phase})
+    world.change_instances(lambda instance: _annotated(instance, transfers.REPORT, text))
 
 
 def _annotated(instance: Instance, name: str, value: str | None) -> Instance:

@@ -56,6 +56,8 @@ class _Expected:
     leader: str
     timeline: int | Unknown | None
     """Detects a restore in place, which changes the data but not the leader."""
+    import_steps: int
+    """Detects the progress of an import, which creates databases."""
 
 
 @dataclass(frozen=True)
@@ -167,4 +169,5 @@ def _expected(observed: Observed, context: Context) -> _Expected:
         logins=frozenset(login_role(asked.user) for asked in observed.logins),
         leader=leader.uid if leader else "",
         timeline=leader.member.timeline if leader is not None and leader.member is not None else None,
+        import_steps=sum(len(one.status.steps) for one in observed.operations or () if one.spec.action == "Import"),
     )

@@ -37,6 +37,7 @@ from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
 from pgherd.plan.members.statefulset import NEW_TEMPLATE, plan_pods
+from pgherd.plan.operations import transfer
 from pgherd.plan.operations.operations import Queue, plan_operations
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
@@ -128,7 +129,7 @@ class Pass(Cluster):
         With ``now``, it counts only if it does so in this pass, not while it waits.
         """
         for operation, progress in self._queue.of(self):
-            if progress.phase is Phase.RUNNING:
+            if progress.phase is Phase.RUNNING and operation.spec.action not in transfer.ACTIONS:
                 is_noticed = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in progress.act)
                 disturbs = is_noticed or (not now and operation.spec.action in DISTURBING)
                 return operation.metadata.name if disturbs else ""

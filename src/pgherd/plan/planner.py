@@ -47,6 +47,7 @@ from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
+from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.replica_reads import plan_replica_reads
@@ -90,6 +91,7 @@ CONCERNS = (
     Concern("takeover", plan_takeover, needs=(discovery,)),
     account := Concern("service account", plan_service_account),
     Concern("version", plan_version),
+    Concern("transfers", plan_transfers),
     pod_secrets := Concern("secrets", plan_pod_secrets, independent=True),
     pooler_secret := Concern("pooler secret", plan_pooler_secret),
     Concern("role secrets", plan_role_secrets, independent=True),

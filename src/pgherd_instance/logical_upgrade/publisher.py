@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, LiteralString
 
 import psycopg
@@ -222,12 +222,17 @@ def sequences(conninfo: str, database: str) -> list[tuple[str, int, bool]]:
     """Return (qualified name, ``last_value``, ``is_called``) for each sequence."""
     with connected(conninfo, database) as server:
         names = [sql.Identifier(str(schema), str(name)) for schema, name in server.execute(SEQUENCES).fetchall()]
-        values: list[tuple[str, int, bool]] = []
-        for begin in range(0, len(names), BATCH_SIZE):
-            parts = [
-                sql.SQL("SELECT {}, last_value, is_called FROM {}").format(name.as_string(server), name)
-                for name in names[begin : begin + BATCH_SIZE]
-            ]
-            rows = server.execute(sql.SQL(" UNION ALL ").join(parts)).fetchall()
-            values += [(str(name), int(value), bool(called)) for name, value, called in rows]
+        return sequence_values(server, names)
+
+
+def sequence_values(server: Server, names: Sequence[sql.Identifier]) -> list[tuple[str, int, bool]]:
+    """Return the same for the given sequences."""
+    values: list[tuple[str, int, bool]] = []
+    for begin in range(0, len(names), BATCH_SIZE):
+        parts = [
+            sql.SQL("SELECT {}, last_value, is_called FROM {}").format(name.as_string(server), name)
+            for name in names[begin : begin + BATCH_SIZE]
+        ]
+        rows = server.execute(sql.SQL(" UNION ALL ").join(parts)).fetchall()
+        values += [(str(name), int(value), bool(called)) for name, value, called in rows]
     return values

@@ -37,6 +37,7 @@ SCRIPTS: Mapping[str, str] = {
     "wale_restore.sh": "from-archive",
     "walg_restore.sh": "from-archive",
     "postgres_backup.sh": "base-backup",
+    "transfer.sh": "transfer",
 }
 RESTORE = "restore_command.sh"
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done

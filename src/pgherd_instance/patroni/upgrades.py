@@ -3,7 +3,7 @@
 * Patroni exits if the local system identifier differs from the one in the DCS. That is normal after an upgrade or a
   rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.upgrade.follow`).
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
-  are exempt while they are in use.
+  are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from patroni.ha import Ha
 from patroni.postgresql.slots import SlotsHandler
 
 from pgherd_instance.main.reexec import OTHER_DATA
+from pgherd_instance.transfer.request import PREFIX
 from pgherd_instance.upgrade import lock
 
 
@@ -49,6 +50,10 @@ def _keep_upgrade_slots() -> None:
 
     def ignores_ours(self: Any, cluster: Any, name: str) -> bool:
         directory = Path(self._postgresql.data_dir).with_name("upgrade")
+        # The subscriber of an export also has a slot for each table that it is copying.
+        is_transfer = any(slot.startswith(PREFIX) for slot in self._replication_slots)
+        if is_transfer and self._postgresql.role == "primary" and (name.startswith(PREFIX) or "_sync_" in name):
+            return True
         return (name.startswith(lock.SLOTS) and lock.needs_slots(directory)) or bool(ignores(self, cluster, name))
 
     SlotsHandler.ignore_replication_slot = ignores_ours

@@ -113,7 +113,7 @@ class Store:
 
     def report(self, text: Mapping[str, str]) -> None:
         """Publish the progress of the upgrade."""
-        self._annotate(REPORT, text)
+        self.annotate(REPORT, text)
 
     def report_previous_data(self, version: str, identifier: str, state: str = "", *, spare: bool = False) -> None:
         """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
@@ -124,9 +124,9 @@ class Store:
         text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
         if spare:
             text["spare"] = "true"
-        self._annotate(PREVIOUS_DATA, text if version else None)
+        self.annotate(PREVIOUS_DATA, text if version else None)
 
-    def _annotate(self, name: str, text: Mapping[str, str] | None) -> None:
+    def annotate(self, name: str, text: Mapping[str, str] | None) -> None:
         """Annotate the pod if the DCS is Kubernetes. A failure only hides progress, so it is just logged."""
         api, namespace = getattr(self._dcs, "_api", None), getattr(self._dcs, "_namespace", "")
         if api is None:
@@ -135,7 +135,7 @@ class Store:
         try:
             api.patch_namespaced_pod(self.name, namespace, body)
         except Exception as error:  # as above
-            logger.warning("cannot annotate the pod with the upgrade state: %s", error)
+            logger.warning("cannot annotate the pod with %s: %s", name, error)
 
 
 def is_paused(cluster: Cluster) -> bool:

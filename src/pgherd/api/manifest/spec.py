@@ -27,6 +27,7 @@ from pgherd.api.manifest.fields import MaintenanceWindow, Roles
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import Patroni, Server, Tls
 from pgherd.api.manifest.streams import Stream
+from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.manifest.volume import AdditionalVolume, Volume
 from pgherd.api.types import Cidr, Cron, Int32, Int64, StringMap, WalAmount, WithoutNulls
 
@@ -108,6 +109,8 @@ class PostgresqlSpec(ApiModel):
     """
     env_from: list[EnvFrom] | None = Field(default=None, alias="envFrom", repr=False)
     """envFrom of the Postgres container, passed through."""
+    export: Transfer | None = None
+    """Move this cluster's databases to another PostgreSQL server while clients keep writing: `pgherd export`."""
     fast_failover: bool | None = Field(default=None, alias="fastFailover")
     """With asynchronous replication, promote a replica as soon as the primary's pod is known to have stopped.
     Transactions that the replica has not received are lost. By default the pod has `ttl` seconds to return with all its
@@ -119,6 +122,8 @@ class PostgresqlSpec(ApiModel):
     """Stop the cluster's pods, poolers and dumps. Volumes, Secrets and the archive are kept, and no other field has to
     change. Remove the field or set it to false to start the cluster again.
     """
+    import_: Transfer | None = Field(default=None, alias="import")
+    """Move databases from any PostgreSQL server into this cluster while clients keep writing: `pgherd import`."""
     init_containers: list[Container] | None = Field(default=None, alias="initContainers", repr=False)
     """Init containers, complete Kubernetes containers with name and image. Refused while `enable_init_containers` is
     off.

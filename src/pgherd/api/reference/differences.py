@@ -105,6 +105,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.(import|export)(\..*)?",
+        "not available: a running external database needs manual steps",
+        "moves running databases in or out by logical replication",
+        "managed services refuse physical replication",
+        {},
+    ),
+    Difference(
         r"spec\.hibernated",
         "not available: numberOfInstances 0 stops all members at once, while poolers and dumps keep running",
         "stops the whole cluster and resumes it unchanged",

@@ -19,6 +19,7 @@ from pgherd.fields.costs import WITH_COSTS, Cost, cost_of
 from pgherd.fields.explanation import rules_of, type_name
 
 EXAMPLES: Mapping[str, Any] = {
+    "address": "db.example.org:5432",
     "applicationId": "app-1",
     "caFile": "ca.crt",
     "certificateFile": "tls.crt",
@@ -39,6 +40,10 @@ EXAMPLES: Mapping[str, Any] = {
     "spec.additionalVolumes.name": "more",
     "spec.clone.cluster": "",
     "spec.databases": {"foo": "example"},
+    "spec.export.method": "logical",
+    "spec.export.stage": "follow",
+    "spec.import.method": "logical",
+    "spec.import.stage": "follow",
     "spec.tls.caSecretName": "acid-example-ca",
     "spec.tls.secretName": "acid-example-tls",
     "timestamp": "2026-12-19T12:40:33+01:00",

@@ -16,7 +16,7 @@ from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
-    "clone", "standby", "hibernated", "streams", "enableLogicalBackup",
+    "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export",
     "connectionPooler", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
 )  # fmt: skip

@@ -22,7 +22,7 @@ OMITTED_FIELDS = frozenset(
     {
         # Roles and databases come from the restored data.
         "databases", "grants", "preparedDatabases", "removal", "streams", "users", "usersIgnoringSecretRotation",
-        "usersWithInPlaceSecretRotation", "usersWithSecretRotation",
+        "usersWithInPlaceSecretRotation", "usersWithSecretRotation", "import", "export",
         # Client access.
         "allowedSourceRanges", "connectionPooler", "enableConnectionPooler", "enableMasterLoadBalancer",
         "enableMasterNodePort", "enableMasterPoolerLoadBalancer", "enableMasterPoolerNodePort",

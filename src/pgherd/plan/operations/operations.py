@@ -1,5 +1,7 @@
 """Runs the operations of a cluster one at a time, oldest first. A failover skips the queue.
 
+An import or export runs next to the queue, and holds back only the operations that replace the data.
+
 An operation that cannot start yet does not block later ones. Operations take precedence over the planner's own
 switchovers and restarts (:mod:`pgherd.plan.disturbance`). The newest :data:`KEPT` finished operations of a cluster are
 kept, for at most :data:`KEPT_FOR`.
@@ -17,16 +19,18 @@ from pgherd.api.operation import KIND, Phase
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations import transfer
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
 from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.move import move
+from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import confirm, revert
 from pgherd.plan.operations.rotate import rotate
-from pgherd.plan.operations.steps import ForOperation
+from pgherd.plan.operations.steps import ForOperation, NoteProgress
 from pgherd.plan.operations.upgrade import upgrade
 from pgherd.plan.steps import Delete, PatchObject, Step, Wait
 
@@ -50,6 +54,8 @@ ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Demote": demote,
     "Move": move,
     "Restore": restore,
+    "Import": transfer.transfer,
+    "Export": transfer.transfer,
 }
 
 
@@ -71,7 +77,9 @@ def plan_operations(cluster: Cluster, queue: Queue) -> Iterator[Step]:
     """Update the status of each operation and advance the running one."""
     present = None
     for operation, progress in queue.of(cluster):
-        if present is not None and progress.phase is not Phase.FAILED:
+        if operation.spec.action in transfer.ACTIONS:
+            pass
+        elif present is not None and progress.phase is not Phase.FAILED:
             progress = pending(f"waits for {present.metadata.name}", recheck=False)
         elif progress.phase is Phase.RUNNING:
             present = operation
@@ -111,6 +119,8 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(ACTIONS)}")
     if operation.status.phase != Phase.RUNNING and spec.approved is False:
         progress = pending("waits for approval: set spec.approved to true", recheck=False)
+    elif _replaces_data(operation) and (moving := transfer.running_among(cluster, transfer.ACTIONS)):
+        progress = pending(f"waits for {moving}", recheck=False)
     else:
         progress = action(cluster, operation)
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):
@@ -118,6 +128,12 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
     could_begin = operation.status.message or "no operator processed it"
     obstacle = progress.message if progress.phase is Phase.PENDING else could_begin
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {obstacle}")
+
+
+def _replaces_data(operation: PostgresOperation) -> bool:
+    """True if the operation has not begun, and would replace the data."""
+    has_begun = operation.status.phase == Phase.RUNNING
+    return operation.spec.action in transfer.REPLACE_DATA and not has_begun and not only_checks(operation)
 
 
 def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
@@ -131,7 +147,8 @@ def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
 def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Iterator[Step]:
     status = _status(cluster, operation, progress)
     metadata = operation.metadata
-    write = PatchObject(
+    is_progress = operation.spec.action in transfer.ACTIONS and operation.status.phase == progress.phase
+    write = (NoteProgress if is_progress else PatchObject)(
         reason=progress.message,
         kind=KIND,
         namespace=metadata.namespace,

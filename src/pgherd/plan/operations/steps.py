@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 
@@ -10,6 +12,15 @@ from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 def is_bookkeeping(step: Step) -> bool:
     """True if the step only updates the status of an operation."""
     return isinstance(step, PatchObject) and step.subresource == "status"
+
+
+@dataclass(frozen=True, kw_only=True)
+class NoteProgress(PatchObject):
+    """Update the status of a running import or export. That happens every few seconds, for hours."""
+
+    @property
+    def is_routine(self) -> bool:
+        return True
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,6 +37,10 @@ class ForOperation(Step):
     @property
     def impact(self) -> Impact:
         return self.step.impact
+
+    @property
+    def is_routine(self) -> bool:
+        return self.step.is_routine
 
     @property
     def subject(self) -> str:
@@ -237,6 +252,28 @@ class ForgetFormerData(_PodStep):
 
     def describe(self) -> str:
         return f"remove the data of PostgreSQL {self.version} that {self.member} kept"
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunTransfer(_PodStep):
+    """Start the worker of an import or export, unless it runs with this ``request``. ``secret`` holds the URL."""
+
+    secret: str
+    request: Mapping[str, Any] = field(hash=False)
+    again: bool = False
+    """A worker had this request, and has fallen silent."""
+
+    @property
+    def is_routine(self) -> bool:
+        return self.again
+
+    def describe(self) -> str:
+        goal = {
+            "follow": "copy and follow the databases",
+            "switch": "move the writes to the target",
+            "back": "return the writes to the source",
+        }.get(self.request["stage"], "clean up both servers")
+        return f"{self.request['direction']} in {self.member}: {goal}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -47,20 +47,20 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield Blocked(subject, f"{reason}; the members keep {present}")
         return
     if operations is None:
-        yield Blocked(subject, _no_operations(cluster))
+        yield Blocked(subject, no_operations(cluster, "an upgrade"))
         return
     taken, number = {operation.metadata.name for operation in operations}, 1
     while (name := f"{cluster.observed.key.name}-upgrade-{target}-{number}") in taken:
         number += 1
-    manifest = _manifest(cluster, name, "Upgrade", {"from": present, "to": target})
+    manifest = operation_manifest(cluster, name, "Upgrade", {"from": present, "to": target})
     yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
 
 
-def _no_operations(cluster: Cluster) -> str:
+def no_operations(cluster: Cluster, what: str) -> str:
     if reason := cluster.observed.unread.get(KIND):
         fix = f"grant the operator the rules of its chart for {GROUP}"
-        return f"an upgrade needs a {KIND}, and the operator may not list these: {reason}. To fix: {fix}"
-    return f"an upgrade needs the kind {KIND}. To fix: pgherd crd | kubectl apply --server-side -f -"
+        return f"{what} needs a {KIND}, and the operator may not list these: {reason}. To fix: {fix}"
+    return f"{what} needs the kind {KIND}. To fix: pgherd crd | kubectl apply --server-side -f -"
 
 
 def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
@@ -81,10 +81,10 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
         name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
         if name not in {operation.metadata.name for operation in operations}:
             reason = f"the upgrade was {ROLLBACK_PERIOD.days} days ago and was not rolled back"
-            yield CreateOperation(reason=reason, manifest=_manifest(cluster, name, "Confirm", {}))
+            yield CreateOperation(reason=reason, manifest=operation_manifest(cluster, name, "Confirm", {}))
 
 
-def _manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
+def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
     key = cluster.observed.key
     return {
         "apiVersion": f"{GROUP}/{VERSION}",

@@ -1,0 +1,51 @@
+"""An import from any PostgreSQL server, or an export to one."""
+
+from __future__ import annotations
+
+import re
+from typing import Literal, Self
+
+from pydantic import Field, model_validator
+
+from pgherd.api.base import ApiModel
+from pgherd.api.faults import problem
+from pgherd.api.types import WalAmount
+
+ADDRESS = re.compile(r"[^\s/@]+:[0-9]{1,5}")
+
+
+class Transfer(ApiModel):
+    """Moves running databases. Removing the section cancels the move before the switch, and confirms it afterwards."""
+
+    secret_name: str = Field(alias="secretName", min_length=1)
+    """Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it
+    until the operation has ended.
+    """
+    address: str | None = None
+    """`HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so does the way
+    back of an import.
+    """
+    databases: list[str] | None = None
+    """Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of an import, or
+    else all except `postgres`.
+    """
+    max_retained_wal: WalAmount | None = Field(default=None, alias="maxRetainedWal")
+    """WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are dropped to free the
+    source's disk. Another value starts the copy again.
+    """
+    method: Literal["logical", "dump"] | None = None
+    """`logical` (default) replicates while clients write. `dump` needs no replication, and stops writes for the whole
+    copy.
+    """
+    stage: Literal["follow", "switch", "back", "confirm"] | None = None
+    """`follow` (default) copies, compares and keeps replicating. `switch` then moves the writes to the target. After
+    that, `back` returns them to the source, and `confirm` ends the replication.
+    """
+    way_back: bool | None = Field(default=None, alias="wayBack")
+    """Replicate to the source after the switch, so that `back` loses no row."""
+
+    @model_validator(mode="after")
+    def _address_has_a_port(self) -> Self:
+        if self.address is not None and not ADDRESS.fullmatch(self.address):
+            raise problem("address is not HOST:PORT", "write it like db.example.org:5432")
+        return self

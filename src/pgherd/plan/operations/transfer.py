@@ -1,0 +1,158 @@
+"""``Import`` and ``Export``: the record of the work that ``spec.import`` or ``spec.export`` requests.
+
+A worker in the primary's pod does the work and keeps its state in the databases (``pgherd_instance.transfer``). The
+operator only makes sure that the current leader runs a worker with the current request, and copies its reports.
+
+The operation outlives the section, because the other server must be cleaned up. It can take days, so it does not occupy
+the queue of operations.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+from typing import Any
+
+from pgherd.api import quantity
+from pgherd.api.manifest.transfer import Transfer
+from pgherd.api.operation import Phase
+from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.transfers import UNSTARTED, TransferReport, transfer_report
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
+from pgherd.plan.operations.steps import CreateOperation, RunTransfer
+from pgherd.plan.operations.version import annotate, no_operations, operation_manifest
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import Step
+
+ACTIONS = ("Import", "Export")
+REPLACE_DATA = ("Upgrade", "Restore", "Revert", "Demote")
+"""Operations that would destroy the subscriptions or the slots."""
+COMPLETED = "pgherd.io/{}-completed"
+"""Annotation that keeps a section from starting a second transfer. It is removed with the section."""
+SILENT_FOR = timedelta(seconds=45)
+"""The worker is started again if it has not reported for this long."""
+STEPS = ("start", "copy", "compare", "ready", "switch", "switched")
+"""Phases that are recorded as steps of the operation."""
+DEFAULT_WAL = "10Gi"
+
+
+def transfer_id(cluster_uid: str, action: str) -> str:
+    """Return the part of the slots' names that is unique to this cluster."""
+    return hashlib.sha256(f"{cluster_uid} {action}".encode()).hexdigest()[:8]
+
+
+def request_of(action: str, identifier: str, section: Transfer | None, operation_uid: str = "") -> dict[str, Any]:
+    """Return the request for the pod, without the URL. Its ``token`` changes with the section."""
+    request: dict[str, Any] = {"id": identifier, "direction": action.lower(), "stage": "end"}
+    if section is not None:
+        request |= {
+            "stage": section.stage or "follow",
+            "databases": section.databases or [],
+            "method": section.method or "logical",
+            "max_retained_wal": int(quantity.parse(section.max_retained_wal or DEFAULT_WAL)),
+            "address": section.address or "",
+            "way_back": bool(section.way_back),
+            "secret": section.secret_name,
+        }
+    token = hashlib.sha256(json.dumps([request, operation_uid], sort_keys=True).encode()).hexdigest()[:16]
+    return {**request, "token": token}
+
+
+def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Create the operation for a new section."""
+    resource, operations = cluster.observed.resource, cluster.observed.operations
+    if resource is None:
+        return
+    is_busy = any(one.spec.action in ACTIONS and not one.is_finished for one in operations or ())
+    open_actions = {one.spec.action for one in operations or () if not one.is_finished}
+    for action in ACTIONS:
+        section, field = _section(cluster, action), f"spec.{action.lower()}"
+        if _is_completed(cluster, action):
+            if section is None:
+                yield annotate(cluster, {COMPLETED.format(action.lower()): None}, f"{field} was removed")
+        elif section is None or action in open_actions:
+            continue
+        elif operations is None:
+            yield Blocked(field, no_operations(cluster, f"an {action.lower()}"))
+        elif cluster.context.is_standby:
+            yield Blocked(field, "a standby cluster is read-only. To fix: promote it first")
+        elif is_busy:
+            yield Blocked(field, "another import or export has not ended")
+        else:
+            is_busy, taken, number = True, {operation.metadata.name for operation in operations}, 1
+            while (name := f"{cluster.observed.key.name}-{action.lower()}-{number}") in taken:
+                number += 1
+            arguments = {"id": transfer_id(resource.metadata.uid, action), "secretName": section.secret_name}
+            yield CreateOperation(
+                reason=f"{field} is set", manifest=operation_manifest(cluster, name, action, arguments)
+            )
+
+
+def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Keep a worker running on the leader, and report its progress."""
+    action, arguments = operation.spec.action, operation.spec.arguments
+    section, has_begun = _section(cluster, action), operation.status.phase == Phase.RUNNING
+    if not {"id", "secretName"} <= arguments.keys():
+        return failed(f"the operator creates this operation. To fix: run pgherd {action.lower()}")
+    if not has_begun and (section is None or _is_completed(cluster, action)):
+        return failed("cancelled before it began")
+    if not has_begun and (other := running_among(cluster, REPLACE_DATA)):
+        return pending(f"waits for {other}")
+    leader = cluster.observed.leader
+    if leader is None or not leader.is_healthy:
+        return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
+    request = request_of(action, arguments["id"], section, operation.metadata.uid)
+    report = transfer_report(leader.annotations, request["token"])
+    if report is not None and (ended := _ended(cluster, operation, report)):
+        return ended
+    if report is None or (report.at and cluster.now - datetime.fromisoformat(report.at) > SILENT_FOR):
+        run = RunTransfer(
+            reason=f"requested by PostgresOperation {operation.metadata.name}",
+            namespace=operation.metadata.namespace,
+            member=leader.name,
+            uid=leader.uid,
+            secret=section.secret_name if section is not None else arguments["secretName"],
+            request=request,
+            again=report is not None,
+        )
+        return Progress(Phase.RUNNING, report.message if report else f"starting in {leader.name}", act=(run,))
+    is_new = report.phase in STEPS and operation.step(report.phase) is None
+    return _running(report.message, *([OperationStep(name=report.phase)] if is_new else []))
+
+
+def running_among(cluster: Cluster, actions: tuple[str, ...]) -> str:
+    """Return the name of a running operation with one of these actions; empty if there is none."""
+    operations = cluster.observed.operations or ()
+    running = (one for one in operations if one.spec.action in actions and one.status.phase == Phase.RUNNING)
+    return next((one.metadata.name for one in running), "")
+
+
+def _ended(cluster: Cluster, operation: PostgresOperation, report: TransferReport) -> Progress | None:
+    action = operation.spec.action
+    is_wanted = _section(cluster, action) is not None
+    if report.phase == "done":
+        note = annotate(cluster, {COMPLETED.format(action.lower()): operation.metadata.name}, report.message)
+        return succeeded(report.message, *([note] if is_wanted else []))
+    if report.phase == "cancelled":
+        return failed(report.message)
+    if report.phase == UNSTARTED and not is_wanted and not operation.status.steps:
+        return failed("cancelled before it began")
+    return None
+
+
+def _running(message: str, *steps: OperationStep) -> Progress:
+    """The cluster itself is not changing, so it does not wait. The controller polls for a silent worker."""
+    return Progress(Phase.RUNNING, message, steps, recheck=False)
+
+
+def _section(cluster: Cluster, action: str) -> Transfer | None:
+    spec = cluster.postgresql.spec
+    return spec.import_ if action == "Import" else spec.export
+
+
+def _is_completed(cluster: Cluster, action: str) -> bool:
+    resource = cluster.observed.resource
+    return resource is not None and COMPLETED.format(action.lower()) in resource.metadata.annotations

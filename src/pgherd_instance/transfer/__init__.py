@@ -1,0 +1,18 @@
+"""Imports and exports: moves running databases between this cluster and any other PostgreSQL server.
+
+Invariant: **at most one side accepts writes, and the target opens only when it has every committed row.**
+
+The program runs in the primary's pod and needs no superuser on the other server. It keeps its state in the databases
+(:mod:`sides`), so it can be killed at any point, and a promoted replica continues from the state that matches its data.
+
+1. :mod:`check` reports obstacles and changes nothing.
+2. :mod:`follow` copies :mod:`roles` and :mod:`definitions`, then the rows by logical :mod:`replication`. A
+   :mod:`fence` keeps clients from writing to the target. :mod:`guard` protects the source.
+3. :mod:`compare` proves that each table is equal. A table that differs is copied again. A failover of the target can
+   lose rows that the source will not send twice, so it voids all results.
+4. :mod:`switch` fences the source, waits for the last change, copies what replication omits (:mod:`direct`), records
+   the decision in the target, and opens it. The way back is the same procedure with the sides exchanged.
+5. :mod:`cleanup` removes slots, publications and state, after a confirmation or a cancellation.
+
+:mod:`worker` runs these steps in a loop, and :mod:`main` starts it.
+"""
