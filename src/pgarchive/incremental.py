@@ -75,10 +75,12 @@ def back_up(
             return draft.complete(backup, received.control, stopped, iter(lambda: new_manifest.read(CHUNK), b""))
 
 
-def reference(parent: Parent) -> bytes:
+def reference(parent: Parent, major: int) -> bytes:
     """The lines at the end of the server's ``backup_label`` that are not stored."""
     timeline = BackupName.parse(parent.name).timeline
-    return b"%s LSN: %s\n%s TLI: %d\n" % (_REFERENCE, format_lsn(parent.lsn).encode(), _REFERENCE, timeline)
+    # PostgreSQL 19 pads the lower half with zeros.
+    position = f"{parent.lsn >> 32:X}/{parent.lsn & 0xFFFFFFFF:08X}" if major >= 19 else format_lsn(parent.lsn)
+    return b"%s LSN: %s\n%s TLI: %d\n" % (_REFERENCE, position.encode(), _REFERENCE, timeline)
 
 
 def _parent(parent: Backup) -> Parent:

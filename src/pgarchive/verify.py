@@ -47,7 +47,7 @@ def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
         # WAL-G writes none.
         checksums = None
     parts = [part.name for part in archive.store.listing(f"{directory}/tar_partitions").objects]
-    endings = {"backup_label": incremental.reference(backup.parent)} if backup.parent else {}
+    endings = {"backup_label": incremental.reference(backup.parent, backup.major)} if backup.parent else {}
     with ThreadPoolExecutor(threads, "verify") as pool:
         results = list(pool.map(lambda part: _part(archive, part, checksums, endings), parts))
     for damages, _ in results:

@@ -42,7 +42,7 @@ def restored(source: Source, target: Target, database: Database, places: dict[st
     return choice
 
 
-@pytest.mark.parametrize("major", [14, *(pytest.param(major, marks=only_in_all) for major in range(15, 19))])
+@pytest.mark.parametrize("major", [14, *(pytest.param(major, marks=only_in_all) for major in range(15, 20))])
 def test_a_full_backup_is_verified_and_starts(major: int) -> None:
     with source(major) as original, place(major) as copy:
         with original.database.running(**original.archiving) as connection:
@@ -96,7 +96,7 @@ def relations(data: Path) -> dict[str, bytes]:
     return {str(file.relative_to(data)): file.read_bytes() for file in files if file.name not in _NOT_COMPARED}
 
 
-@pytest.mark.parametrize("major", [pytest.param(17, marks=only_in_all), 18])
+@pytest.mark.parametrize("major", [pytest.param(17, marks=only_in_all), 18, pytest.param(19, marks=only_in_all)])
 def test_a_restored_chain_equals_the_idle_source_byte_for_byte(major: int) -> None:
     with source(major) as original, place(major) as copy:
         database, archive = original.database, original.archive

@@ -9,6 +9,7 @@ import pytest
 
 from desired.contexts import configuration
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.api.types import PREVIEW_VERSIONS
 from pgherd.observe.databases import Databases
 from pgherd.plan.status import derive_status
 from pgherd.planning.passes import PlannedPass, plan_pass
@@ -90,6 +91,7 @@ async def test_disabled_sidecars_block_only_the_creation_of_a_cluster() -> None:
     ("spec", "reason", "message"),
     [
         ({"postgresql": {"version": "13"}}, "VersionPastEndOfLife", "is past its end of life"),
+        *(({"postgresql": {"version": one}}, "Warnings", "tag ends in -preview") for one in PREVIEW_VERSIONS),
         ({"patroni": {"synchronous_mode_strict": True}}, "Warnings", "has no effect without synchronous_mode"),
         ({}, "Valid", ""),
     ],

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from instance.pods import DCS, INITDB, Pod, Pods, wait
-from localkube.node.packages import MAJORS
+from localkube.node.packages import MAJORS, PREVIEWS
 from localkube.node.sandbox import Sandbox
 from pgherd_instance.upgrade import finish
 from postgresql_server import binaries
@@ -296,7 +296,7 @@ def test_death_of_the_preparation(pods: Pods, phase: str) -> None:
 
 
 @everything
-@pytest.mark.parametrize(("source", "target"), [*itertools.combinations(sorted(MAJORS), 2)])
+@pytest.mark.parametrize(("source", "target"), [*itertools.combinations(MAJORS + PREVIEWS, 2)])
 def test_pair(pods: Pods, source: int, target: int) -> None:
     first, second = made = cluster(pods, f"pair{source}x{target}", 2, source, target)
     assert upgrade(first, 2, "--no-way-back", target=target) == ""

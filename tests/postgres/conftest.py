@@ -9,8 +9,8 @@ import pytest
 from pgherd.postgres.connection import Connection, connect
 from postgresql_server import Server, running_server
 
-MAJORS = {14: [], 16: [pytest.mark.long], 18: []}
-"""Versions with their marks. `make test` uses the oldest and the newest."""
+MAJORS = {14: [], 16: [pytest.mark.long], 18: [], 19: [pytest.mark.long]}
+"""Versions with their marks. `make test` uses the oldest and the newest final one."""
 
 
 @pytest.fixture(

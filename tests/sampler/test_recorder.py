@@ -88,11 +88,13 @@ def test_it_delays_neither_a_drop_nor_a_smart_shutdown_and_notices_the_restart(s
     assert [change.what for change in shop.frame_with(lambda frame: frame.changes).changes] == ["PostgreSQL started"]
 
 
-@pytest.mark.parametrize("major", [14, *(pytest.param(one, marks=pytest.mark.long) for one in (15, 16, 17, 18))])
+@pytest.mark.parametrize("major", [14, *(pytest.param(one, marks=pytest.mark.long) for one in range(15, 20))])
 def test_statements_plans_changes_and_metrics(major: int) -> None:
     with running_shop(major) as shop:
         shop.sql("CREATE TABLE orders AS SELECT i AS id, md5(i::text) AS note FROM generate_series(1, 20000) AS i")
-        shop.sql("ANALYZE orders", 'CREATE DATABASE "a ""b""\\\nc"', user="postgres")
+        # PostgreSQL 19 refuses line breaks in the names of databases.
+        odd = 'a "b"\\\nc' if major < 19 else 'a "b"\\c'
+        shop.sql("ANALYZE orders", 'CREATE DATABASE "{}"'.format(odd.replace('"', '""')), user="postgres")
         shop.connect_sampler()
 
         def examined() -> list[Work]:
@@ -122,5 +124,5 @@ def test_statements_plans_changes_and_metrics(major: int) -> None:
         assert values["pg_wal_size_bytes"] == values["pg_wal_segments"] * 2**24
         assert values["pg_stat_bgwriter_stats_reset_total"] > 0
         assert (values["pg_database_connection_limit"], values["pg_replication_lag"]) == (-1, 0)
-        assert 'a "b"\\\nc' in {sample.labels.get("datname") for sample in samples}
+        assert odd in {sample.labels.get("datname") for sample in samples}
         assert len({(sample.name, json.dumps(sample.labels)) for sample in samples}) == len(samples)

@@ -12,7 +12,7 @@ spec:
     # Major version, as a quoted string. A higher one starts the upgrade, within the maintenance
     # windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past
     # their end of life.
-    version: "18"
+    version: "19"
     # Server parameters; every value is a string. Unknown names and invalid values are ignored with a
     # warning. Most parameters are applied through Patroni with a reload, or a restart if PostgreSQL
     # requires one. A few are part of the pod template and cause a rolling update (shared_buffers,

@@ -209,7 +209,7 @@ class Container:
         if major := image.postgresql_major(environment):
             link_postgresql(self.root, major, packages.ensure_postgresql(major, context.cache))
             # The real image contains all major versions, for upgrades.
-            for other in set(packages.MAJORS) - {major}:
+            for other in {*packages.MAJORS, *packages.PREVIEWS} - {major}:
                 link_postgresql(self.root, other, packages.place_of(other, context.cache))
             packages.fetch_later(packages.newer_than(major), context.cache)
         if image.pgbouncer:

@@ -17,7 +17,7 @@ from pgherd.api import quantity
 from pgherd.api.base import Schema
 from pgherd.api.faults import DECODING, problem
 
-Version = Literal["12", "13", "14", "15", "16", "17", "18"]
+Version = Literal["12", "13", "14", "15", "16", "17", "18", "19"]
 """Major versions that a manifest may name. A new one is written here and nowhere else; its programs come with the image
 (``MAJORS`` in images/postgres), and for one machine with ``localkube.node.packages``."""
 
@@ -25,6 +25,9 @@ POSTGRES_VERSIONS: tuple[str, ...] = get_args(Version)
 
 END_OF_LIFE_VERSIONS = ("12", "13")
 """Those past their end of life: accepted, so that such clusters can be taken over and upgraded."""
+
+PREVIEW_VERSIONS: tuple[str, ...] = ("19",)
+"""Those before their final release. Removing one from this line moves it into the regular image of the next release."""
 
 KUBERNETES_VERSIONS = ("1.27", "1.28", "1.29", "1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37")
 """Every schema check runs for each of these."""

@@ -30,6 +30,9 @@ logger = logging.getLogger(__name__)
 PAUSE = 0.05
 PORT = "5432"
 """Part of the socket's name, regardless of ``PGPORT``."""
+LOCKS = "64"
+"""Patroni's default of ``max_locks_per_transaction``. That of PostgreSQL 19 is higher: Patroni would find it in the
+control file, start with it, and then restart the server to lower it."""
 RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
 _ISOLATED = {
@@ -43,6 +46,7 @@ _ISOLATED = {
     "huge_pages": "try",
     # With hot standby off, the server may allow fewer connections and locks than the source.
     "hot_standby": "off",
+    "max_locks_per_transaction": LOCKS,
 }
 
 

@@ -28,6 +28,7 @@ from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse, with_secret_files
 from pgherd_instance.config.wal_environment import OWN
+from pgherd_instance.data.replay import LOCKS
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import journal
@@ -40,7 +41,10 @@ GAP = 1 << 16
 TIMEOUT = 10.0
 """Seconds for an archive to answer."""
 DAY = 24 * 3600
-ISOLATED = ("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c", "wal_level=replica")
+ISOLATED = (
+    *("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c", "wal_level=replica"),
+    *("-c", f"max_locks_per_transaction={LOCKS}"),
+)
 
 
 def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) -> int:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pgherd
-from localkube.node.packages import MAJORS
+from localkube.node.packages import MAJORS, PREVIEWS
 from pgherd.client.manifests.files import objects
 from pgherd.errors import LocalError, ManifestError, PgherdError
 
@@ -35,6 +35,6 @@ def majors(manifest: Path) -> list[int]:
         spec = document.get("spec") if isinstance(document, Mapping) else None
         postgresql = spec.get("postgresql") if isinstance(spec, Mapping) else None
         version = str(postgresql.get("version", "")) if isinstance(postgresql, Mapping) else ""
-        if version.isdigit() and int(version) in MAJORS:
+        if version.isdigit() and int(version) in MAJORS + PREVIEWS:
             versions.add(int(version))
     return sorted(versions)

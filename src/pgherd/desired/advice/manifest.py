@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pgherd.api.manifest.names import LONGEST_NAME, LONGEST_SERVICE_NAME, service_name_faults
 from pgherd.api.manifest.removed import REMOVED
-from pgherd.api.types import END_OF_LIFE_VERSIONS
+from pgherd.api.types import END_OF_LIFE_VERSIONS, PREVIEW_VERSIONS
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import bad_downscaler_expressions
 from pgherd.desired.context import Context
@@ -28,6 +28,10 @@ def version(ctx: Context) -> Iterator[Notice]:
             "VersionPastEndOfLife",
             Fault(path, problem, f"upgrade to a supported version, preferably {target}", shown(number)),
         )
+    if number in PREVIEW_VERSIONS:
+        problem = "is a preview, whose data the final release may not be able to read"
+        fix = "use it only for tests, with the database image whose tag ends in -preview"
+        yield Notice("VersionPreview", Fault(path, problem, fix, shown(number)))
     if ctx.server_version and int(ctx.server_version) > int(upgrade_target(ctx)):
         problem = f"has no effect: {ctx.server_version} runs, and data is never downgraded"
         yield Notice("VersionHeld", Fault(path, problem, f"write {ctx.server_version}", shown(number)))

@@ -106,6 +106,13 @@ recovery_end_command recovery_min_apply_delay recovery_target recovery_target_ac
 recovery_target_lsn recovery_target_name recovery_target_time recovery_target_timeline recovery_target_xid
 restore_command standby_mode trigger_file
 """
+_NEWER_THAN_PATRONI = """
+autovacuum_analyze_score_weight autovacuum_freeze_score_weight autovacuum_max_parallel_workers
+autovacuum_multixact_freeze_score_weight autovacuum_vacuum_insert_score_weight autovacuum_vacuum_score_weight
+debug_print_raw_parse enable_eager_aggregate hosts_file io_max_workers io_min_workers io_worker_idle_timeout
+io_worker_launch_interval log_autoanalyze_min_duration max_repack_replication_slots min_eager_agg_group_size
+password_expiration_warning_threshold ssl_sni timing_clock_source wal_sender_shutdown_timeout
+"""
 
 SWITCH, SIZE, TIME, NUMBER, OTHER = "a switch", "an amount of memory or storage", "a time", "a number", "a text"
 KINDS: Mapping[str, str] = {
@@ -116,6 +123,8 @@ KINDS: Mapping[str, str] = {
 """Value type by lower-case name."""
 OF_RECOVERY = frozenset(_OF_RECOVERY.split())
 """Recovery parameters, which Patroni sets regardless of the manifest."""
+UNCHECKED = frozenset(_NEWER_THAN_PATRONI.split())
+"""Parameters of PostgreSQL 19. Patroni has no rules for them, and passes them on if the server has them."""
 
 _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
@@ -134,6 +143,8 @@ _NUMBER = re.compile(r"\s*([-+]?(?:0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?
 def parameter_fault(path: str, name: str, value: str) -> Fault | None:
     """Reason why Patroni ignores a parameter of a manifest; None when it does not, or when that is not known here."""
     if "." in name or "$(" in value:  # of an extension, or put together by Kubernetes
+        return None
+    if name.lower() in UNCHECKED:
         return None
     if name.lower() in OF_RECOVERY:
         return Fault(path, "has no effect: Patroni decides what a server recovers from", "remove it")
@@ -190,6 +201,6 @@ recovery_target_inclusive recovery_target_lsn recovery_target_name recovery_targ
 recovery_target_xid reserved_connections serializable_buffers shared_buffers shared_memory_type shared_preload_libraries
 subtransaction_buffers superuser_reserved_connections track_activity_query_size track_commit_timestamp
 transaction_buffers unix_socket_directories unix_socket_group unix_socket_permissions wal_buffers wal_decode_buffer_size
-wal_level wal_log_hints
+wal_level wal_log_hints hosts_file max_repack_replication_slots
 """
 RESTART_PARAMETERS = frozenset(_NAMES.split())

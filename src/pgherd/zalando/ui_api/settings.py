@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from pgherd.api.types import POSTGRES_VERSIONS
+from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.errors import PgherdError
 
 NUMBERS: Mapping[str, float] = {
@@ -31,7 +31,7 @@ def ui_configuration(environment: Mapping[str, str], namespaces: Iterable[str], 
     return {
         "docs_link": "/docs/",
         "dns_format_string": "{0}.{1}",
-        "postgresql_versions": sorted(POSTGRES_VERSIONS, key=int, reverse=True),
+        "postgresql_versions": sorted({*POSTGRES_VERSIONS} - {*PREVIEW_VERSIONS}, key=int, reverse=True),
         "static_network_whitelist": {},
         **dict.fromkeys(VISIBLE, True),
         "superuser_team": environment.get("SUPERUSER_TEAM", "acid"),
