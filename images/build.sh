@@ -1,7 +1,9 @@
 #!/bin/sh
 # Builds images with docker, podman or buildah: images/build.sh [postgres] [operator] [pooler].
 # MAJORS selects the PostgreSQL versions, and POSTGRESQL_SOURCE their origin: wheels, pgdg or debian. A source other
-# than wheels appears in the tag.
+# than wheels appears in the tag. So do PREVIEWS, which adds versions before their final release, and an ARCHITECTURE
+# (amd64, arm64) other than this machine's, which needs buildah and QEMU's user emulation.
+# NO_CACHE=1 fetches the newest packages.
 # Each image is also saved as build/images/NAME.tar, for machines without a registry, and is loaded into a running
 # cluster of `make kubernetes`. With buildah, mmdebstrap creates a missing base image locally, so the build needs only
 # the Debian and Python package indexes.
@@ -31,7 +33,24 @@ if [ -z "$tool" ]; then
 fi
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml | head -1)
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
+registry=$(sed -n 's/^  registry: //p' charts/pgherd/values.yaml)
 base=docker.io/library/debian:trixie-slim
+# All files get one time, so that the same sources and packages give the same image.
+epoch=$(sed -n 's/^ARG SOURCE_DATE_EPOCH=//p' images/operator/Containerfile)
+native=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+architecture=${ARCHITECTURE:-$native}
+foreign=''
+if [ "$architecture" != "$native" ]; then
+    case $architecture in
+        amd64) emulator=qemu-x86_64 ;;
+        arm64) emulator=qemu-aarch64 ;;
+        *) fail "ARCHITECTURE=$architecture is not known. Use amd64 or arm64." ;;
+    esac
+    [ "$tool" = buildah ] || fail "ARCHITECTURE=$architecture needs buildah. Set IMAGE_BUILDER=buildah."
+    [ -e /proc/sys/fs/binfmt_misc/$emulator ] ||
+        fail "$emulator is not registered. To fix: apt-get install qemu-user-static; /usr/lib/systemd/systemd-binfmt"
+    foreign=-$architecture base=localhost/debian:trixie-$architecture
+fi
 mkdir -p build/images
 [ $# -gt 0 ] || set -- postgres operator pooler
 
@@ -49,11 +68,12 @@ fi
 if [ "$tool" = buildah ] && ! buildah inspect --type image "$base" >/dev/null 2>&1; then
     command -v mmdebstrap >/dev/null || install mmdebstrap
     echo "images: creating $base with mmdebstrap, once; about a minute"
-    mmdebstrap --quiet --variant=minbase trixie build/images/base.tar
+    SOURCE_DATE_EPOCH=$epoch mmdebstrap --quiet --variant=minbase --architectures="$architecture" --skip=check/qemu \
+        trixie build/images/base.tar
     made=$(buildah from scratch)
     buildah add --quiet "$made" build/images/base.tar / >/dev/null
-    buildah config --cmd bash "$made"
-    buildah commit --quiet --rm "$made" "$base" >/dev/null
+    buildah config --arch "$architecture" --cmd bash "$made"
+    buildah commit --quiet --timestamp "$epoch" --rm "$made" "$base" >/dev/null
     rm build/images/base.tar
 fi
 
@@ -63,9 +83,17 @@ for name in "$@"; do
     [ -z "$source" ] || [ "$source" = wheels ] || suffix=-$source
     # Debian ships only one major version.
     [ "$source" != debian ] || MAJORS=${MAJORS:-17}
-    tag=docker.io/pgherd/$name:$version$suffix
+    [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || suffix=$suffix-preview
+    suffix=$suffix$foreign
+    tag=$registry/pgherd/$name:$version$suffix
     archive=build/images/$name$suffix.tar
     set -- --build-arg "VERSION=$version" --build-arg "REVISION=$revision" -f "images/$name/Containerfile" -t "$tag"
+    # Scripts of users know the image by this name.
+    set -- "$@" -t "docker.io/pgherd/$name:$version$suffix"
+    [ -z "$foreign" ] || set -- --arch "$architecture" --from "$base" --pull-never "$@"
+    [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
+    [ -z "${NO_CACHE:-}" ] || set -- --no-cache "$@"
+    [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || set -- --build-arg "PREVIEWS=$PREVIEWS" "$@"
     [ -z "${mounted:-}" ] || set -- "$mounted" --build-arg PIP_CONFIG_FILE=/access/pip.conf "$@"
     [ "$name" != postgres ] || [ -z "${MAJORS:-}" ] || set -- --build-arg "MAJORS=$MAJORS" "$@"
     [ -z "$source" ] || set -- --build-arg "POSTGRESQL_SOURCE=$source" "$@"
@@ -82,7 +110,7 @@ for name in "$@"; do
     esac
     printf 'images: %s, %s MB unpacked, %s MB compressed\n' "$tag" $(($(stat -c %s "$archive") / 1000000)) \
         $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000))
-    if [ "$(id -u)" = 0 ] && python3 hack/kubernetes status | grep '^node-1.* process' >/dev/null; then
+    if [ -z "$foreign" ] && [ "$(id -u)" = 0 ] && python3 hack/kubernetes status | grep '^node-1.* process' >/dev/null; then
         python3 hack/kubernetes load "$archive"
     fi
 done

@@ -11,20 +11,22 @@ from pathlib import Path
 BASE = "trixie"
 RELEASE_LIST = Path("/etc/apt/sources.list.d/other-releases.list")
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
-NOT_STABLE = "forky"
+TESTING = "forky"
+EXPERIMENTAL = "experimental"
 
 
-def add_releases(releases: Iterable[str]) -> None:
-    """Add these releases' packages, and their and the base's sources. Install nothing by name after this.
+def add_releases(releases: Iterable[str], *, sources: bool = True) -> None:
+    """Add these releases' packages, and their and the base's sources.
 
+    After this, a package name selects the newest release, except for experimental.
     The package lists of a testing release expire after a week, and a mirror may be older than that.
     """
     command = ("apt-get", "indextargets", "--format", "$(REPO_URI)", "Identifier: Packages", f"Codename: {BASE}")
     archive = read(*command).split()[0]
     lines = []
     for release in sorted(releases):
-        options = f"[signed-by={KEYS}{' check-valid-until=no' if release == NOT_STABLE else ''}]"
-        kinds = ("deb-src",) if release == BASE else ("deb", "deb-src")
+        options = f"[signed-by={KEYS}{' check-valid-until=no' if release in (TESTING, EXPERIMENTAL) else ''}]"
+        kinds = (*(() if release == BASE else ("deb",)), *(("deb-src",) if sources else ()))
         lines += [f"{kind} {options} {archive} {release} main\n" for kind in kinds]
     RELEASE_LIST.write_text("".join(lines))
     run("apt-get", "update", "-q")

@@ -1,26 +1,28 @@
 """Build step: installs PostgreSQL and its extensions from Debian or PGDG packages.
 
-    debian_packages.py SOURCE MAJOR...
+    debian_packages.py SOURCE [--preview] MAJOR...
 
-``debian`` uses the base image's repository, which has one major version. ``pgdg`` first adds the PostgreSQL project's
-repository, with Debian's script. ``wheels`` installs only the libraries that the wheels' extensions need. An extension
-without a package is skipped with a message. A missing server package fails the build.
+``debian`` uses the base image's repository, which has one major version. A newer one comes from Debian's testing or
+experimental release, together with its C library. ``pgdg`` adds the PostgreSQL project's repository, with Debian's
+script. ``wheels`` installs only the libraries that the wheels' extensions need.
+
+A missing server package or required extension fails the build. Other extensions are skipped with a message.
 """
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
+import shutil
 import sys
 from pathlib import Path
 
 import extensions
+from debian_archive import EXPERIMENTAL, RELEASE_LIST, TESTING, add_releases, read, run
 
 ADD_PGDG = "/usr/share/postgresql-common/pgdg/apt.postgresql.org.sh"
 NEW_CLUSTERS = Path("/etc/postgresql-common/createcluster.conf")
-# ssl-cert generates a key pair at installation, which every user of the image would share.
-SHARED_SECRETS = (Path("/etc/ssl/private/ssl-cert-snakeoil.key"), Path("/etc/ssl/certs/ssl-cert-snakeoil.pem"))
+PREFERENCES = Path("/etc/apt/preferences.d/libpq")
+LOCALES = Path("/etc/locale.gen")
 # In addition to the wheels' own dependencies.
 LIBRARIES_FOR_WHEELS = ("liblua5.3-0", "libprotobuf-c1")
 # The package's directory belongs to one user. Each pod creates its own, under its own user ID.
@@ -31,10 +33,12 @@ class SourceError(Exception):
     """The packages are unavailable. The message includes the fix."""
 
 
-def install(source: str, majors: list[str]) -> None:
-    """Raises SourceError for an unknown source and a major without packages; CalledProcessError if apt fails."""
+def install(source: str, majors: list[str], *, preview: bool = False) -> None:
+    """Raises SourceError for an unknown source and for missing packages; CalledProcessError if apt fails."""
     if source not in ("wheels", "debian", "pgdg"):
         raise SourceError(f"POSTGRESQL_SOURCE={source}: is not known; use wheels, debian or pgdg")
+    if source == "wheels" and preview:
+        raise SourceError("PREVIEWS: there are no wheels before a final release; use POSTGRESQL_SOURCE=pgdg or debian")
     run("apt-get", "update", "-q")
     if source == "wheels":
         apt_install(*LIBRARIES_FOR_WHEELS)
@@ -44,48 +48,64 @@ def install(source: str, majors: list[str]) -> None:
     text = re.sub(r"(?m)^#?create_main_cluster\b.*$", "create_main_cluster = false", NEW_CLUSTERS.read_text())
     NEW_CLUSTERS.write_text(text)
     if source == "pgdg":
-        run(ADD_PGDG, "-y")
-        # apt ignores an unreachable repository, and would install Debian's package instead.
-        if "-pgdg" not in read("apt-cache", "policy"):
-            raise SourceError("POSTGRESQL_SOURCE=pgdg: the repository is unreachable; use debian or wheels")
-    known = set(read("apt-cache", "pkgnames", "postgresql-").split())
-    for major in majors:
-        apt_install(*chosen(major, known))
-    for file in SHARED_SECRETS:
-        file.unlink(missing_ok=True)
-    SOCKETS.rmdir()
+        add_pgdg(majors)
+    for major in sorted(majors, key=int):
+        if source == "debian" and f"postgresql-{major}" not in available():
+            add_newer_debian(major)
+        apt_install(*chosen(major, available(), preview=preview))
+        RELEASE_LIST.unlink(missing_ok=True)
+    shutil.rmtree(SOCKETS, ignore_errors=True)
 
 
-def chosen(major: str, known: set[str]) -> list[str]:
+def add_pgdg(majors: list[str]) -> None:
+    run(ADD_PGDG, "-y")
+    # apt ignores an unreachable repository, and would install Debian's package instead.
+    if "-pgdg" not in read("apt-cache", "policy"):
+        raise SourceError("POSTGRESQL_SOURCE=pgdg: the repository is unreachable; use debian or wheels")
+    # Before its final release, a major version is in a component with its number.
+    if unreleased := [major for major in majors if f"postgresql-{major}" not in available()]:
+        run(ADD_PGDG, "-y", "-c", " ".join(unreleased))
+
+
+def add_newer_debian(major: str) -> None:
+    """Add Debian's testing release, and experimental if the major version is only there."""
+    # Updating the C library deletes all locales that this file does not list.
+    LOCALES.write_text("en_US.UTF-8 UTF-8\n")
+    # Our programs need the base's Python. pg_partman needs this module, whose newer build would replace that.
+    apt_install("python3-psycopg2")
+    run("apt-mark", "hold", "python3")
+    add_releases([TESTING], sources=False)
+    if f"postgresql-{major}" not in available():
+        add_releases([TESTING, EXPERIMENTAL], sources=False)
+        PREFERENCES.write_text(f"Package: libpq5\nPin: release a={EXPERIMENTAL}\nPin-Priority: 990\n")
+
+
+def available() -> set[str]:
+    return set(read("apt-cache", "pkgnames", "postgresql-").split())
+
+
+def chosen(major: str, known: set[str], *, preview: bool = False) -> list[str]:
     """Return the server package and all extension packages that the repository has."""
     server = f"postgresql-{major}"
     if server not in known:
         have = sorted(name.partition("-")[2] for name in known if re.fullmatch(r"postgresql-\d+", name))
         raise SourceError(f"MAJORS: this archive has no PostgreSQL {major}; it has {', '.join(have)}")
     desired = extensions.packages(major)
-    if lacking := sorted(name for name, package in desired.items() if package not in known):
+    lacking = sorted(name for name, package in desired.items() if package not in known)
+    if not preview and (required := [desired[name] for name in lacking if name in extensions.REQUIRED]):
+        raise SourceError(f"MAJORS: this archive has no {', '.join(required)}; omit {major}, or list it in PREVIEWS")
+    if lacking:
         sys.stderr.write(f"PostgreSQL {major}: no package for {', '.join(lacking)}\n")
-    # PGDG has the just-in-time compiler in a package of its own since PostgreSQL 18.
+    # The just-in-time compiler is in a package of its own since PostgreSQL 18.
     return [server, *(package for package in (f"{server}-jit", *desired.values()) if package in known)]
 
 
 def apt_install(*names: str) -> None:
-    if names:
-        run("apt-get", "install", "-yq", "--no-install-recommends", *names)
-
-
-def run(*command: str) -> None:
-    subprocess.run(
-        command, check=True, stdout=subprocess.DEVNULL, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
-    )
-
-
-def read(*command: str) -> str:
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+    run("apt-get", "install", "-yq", "--no-install-recommends", "-oDpkg::Options::=--force-confold", *names)
 
 
 if __name__ == "__main__":
     try:
-        install(sys.argv[1], sys.argv[2:])
+        install(sys.argv[1], [word for word in sys.argv[2:] if word != "--preview"], preview="--preview" in sys.argv)
     except SourceError as error:
         sys.exit(str(error))

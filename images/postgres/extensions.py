@@ -52,6 +52,9 @@ LANGUAGES: Mapping[str, str] = {"plpython3u": "plpython3", "pltcl": "pltcl"}
 
 DESIRED = (*PACKAGES, *LANGUAGES)
 
+REQUIRED = ("hypopg", "pg_cron", "pg_repack", "pgaudit", "postgis", "timescaledb", "vector")
+"""A build from distribution packages fails unless every major version has these. Previews are exempt."""
+
 
 def packages(major: str) -> dict[str, str]:
     """Return name → Debian package for this major version."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+import uuid
 from collections.abc import Iterable, Iterator
 from importlib.metadata import distributions
 from pathlib import Path
@@ -69,7 +70,10 @@ def lacking(contents: str) -> Iterator[Property]:
 
 
 def bill(name: str, version: str, components: Iterator[Component], properties: Iterable[Property] = ()) -> str:
+    """Return the document. Equal contents give equal bytes: it has no time, and its serial number is derived."""
     made = Bom(components=components)
+    made.metadata.timestamp = None
+    made.serial_number = uuid.uuid5(uuid.NAMESPACE_URL, f"{name} {version} {[one.purl for one in made.components]}")
     whole = Component(name=name, version=version, type=ComponentType.CONTAINER, bom_ref=name, properties=properties)
     made.metadata.component = whole
     made.register_dependency(made.metadata.component, list(made.components))

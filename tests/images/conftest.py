@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -11,19 +12,24 @@ import pytest
 from images.containers import missing, mounted, outdated
 from instance.api_server import ApiServer, localkube
 
+NAMED = os.environ.get("PGHERD_TEST_IMAGES", "").split()
+"""The images of a release, whose tests must not be skipped."""
+IMAGES = NAMED or ["postgres", "postgres-debian", "operator", "pooler"]
+
 
 @contextlib.contextmanager
 def current(name: str) -> Iterator[Path]:
     """Return the image's root file system. Skip the test if it is missing or outdated."""
+    unusable = pytest.fail if NAMED else pytest.skip
     if reason := missing(name):
-        pytest.skip(reason)
+        unusable(reason)
     with mounted(name) as root:
         if reason := outdated(root, name):
-            pytest.skip(reason)
+            unusable(reason)
         yield root
 
 
-@pytest.fixture(scope="module", params=["postgres", "postgres-debian"])
+@pytest.fixture(scope="module", params=[name for name in IMAGES if name.startswith("postgres")])
 def postgres_image(request: pytest.FixtureRequest) -> str:
     """Each source of PostgreSQL that can be had without an archive of others."""
     return str(request.param)
@@ -47,7 +53,7 @@ def pooler_root() -> Iterator[Path]:
         yield root
 
 
-@pytest.fixture(scope="module", params=["postgres", "postgres-debian", "operator", "pooler"])
+@pytest.fixture(scope="module", params=IMAGES)
 def image(request: pytest.FixtureRequest) -> Iterator[tuple[str, Path]]:
     """Each image: its name, and its root file system."""
     with current(request.param) as root:

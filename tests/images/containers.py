@@ -41,7 +41,7 @@ def image_name(name: str) -> str:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     image, dash, source = name.partition("-")
     variable = f"PGHERD_TEST_IMAGE_{name.upper().replace('-', '_')}"
-    return os.environ.get(variable) or f"docker.io/pgherd/{image}:{version}{dash}{source}"
+    return os.environ.get(variable) or f"ghcr.io/pgherd/{image}:{version}{dash}{source}"
 
 
 def missing(name: str) -> str:

@@ -14,6 +14,7 @@ import pytest
 from images.containers import ROOT, Container
 from images.postgres_pods import ENTRYPOINT, RESTRICTED, Member, for_group, lives, majors, pod, sql
 from instance.api_server import ApiServer
+from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS, PREVIEW_VERSIONS
 
 LOGICAL = {"wal2json", "decoderbufs"}
 POST_INIT = ("/scripts/post_init.sh", "zalandos", "postgres")
@@ -22,7 +23,7 @@ POST_INIT = ("/scripts/post_init.sh", "zalandos", "postgres")
 NOBODYS = re.compile(r"pglogical_origin|.*-3|decoderbufs")
 
 
-@pytest.fixture(scope="module", params=["14", "15", "16", "17", "18"])
+@pytest.fixture(scope="module", params=[one for one in POSTGRES_VERSIONS if one not in END_OF_LIFE_VERSIONS])
 def server(
     request: pytest.FixtureRequest, api: ApiServer, postgres_root: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Container]:
@@ -100,12 +101,16 @@ def test_the_libraries_of_the_contract_are_preloaded_if_installed(server: Contai
     created = {"pg_stat_statements", "pg_stat_kcache", "set_user", "pg_cron", "file_fdw"} - set(lacks)
     there = ask(server, "SELECT extname FROM pg_extension")
     assert created <= set(there)
-    assert sql(server, "SELECT has_function_privilege('admin', 'public.set_user(text)', 'EXECUTE')") == "t"
+    if "set_user" not in lacks:
+        assert sql(server, "SELECT has_function_privilege('admin', 'public.set_user(text)', 'EXECUTE')") == "t"
 
 
 @pytest.fixture
 def owner(server: Container) -> Iterator[str]:
     """Create a database with its own owner of the same name."""
+    is_preview = sql(server, "SHOW server_version_num")[:2] in PREVIEW_VERSIONS
+    if is_preview and "pgextwlist" not in sql(server, "SHOW shared_preload_libraries"):
+        pytest.skip("pgextwlist is not packaged for this preview")
     sql(server, "CREATE ROLE owner LOGIN", "CREATE DATABASE owner OWNER owner")
     yield "owner"
     sql(server, "DROP DATABASE owner WITH (FORCE)", "DROP ROLE owner")
@@ -151,17 +156,18 @@ def test_a_job_runs(server: Container, postgres_root: Path) -> None:
 
 
 def test_the_documentation_matches_the_image(postgres_image: str, postgres_root: Path) -> None:
-    """The table in docs/images.md marks exactly the extensions that the image has."""
+    """Builds from packages have the promised extensions. For wheels, the table marks exactly those that they have."""
     held = json.loads((postgres_root / "usr/share/pgherd/postgresql.json").read_text())
     section = (ROOT / "docs/images.md").read_text().partition("## Extensions")[2].partition("\n## ")[0]
+    if postgres_image != "postgres":
+        promised = set(re.findall(r"`(\w+)`", section.strip().partition("\n\n")[0].partition(":")[2].partition(".")[0]))
+        assert {"postgis", "vector"} <= promised
+        for major in held.keys() - set(PREVIEW_VERSIONS):
+            assert promised <= held[major]["extensions"].keys(), major
+            assert "ICU" not in held[major]["built without"], major
+        return
     lines = [line for line in section.splitlines() if line.startswith("|")]
-    header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
-    source = "debian" if postgres_image.endswith("-debian") else "wheels"
-    extensions = {name.strip("`"): row for row in rows for name in row[0].split(", ")}
-    assert {f"{source} {major}" for major in held} <= set(header)
-    for column, title in enumerate(header):
-        kind, _, major = title.rpartition(" ")
-        if kind != source or major not in held:
-            continue
-        marked = {name for name, row in extensions.items() if row[column] == "yes"}
-        assert marked == set(extensions) - set(held[major]["lacks"]), f"{title}: lacks {held[major]['lacks']}"
+    _, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
+    versions = {name.strip("`"): row[1].split(", ") for row in rows for name in row[0].split(", ")}
+    for major, found in held.items():
+        assert {name for name in versions if major not in versions[name]} == set(found["lacks"]), major

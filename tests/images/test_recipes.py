@@ -12,7 +12,7 @@ from types import ModuleType
 import pytest
 
 from images.containers import ROOT
-from localkube.node.packages import MAJORS
+from localkube.node.packages import MAJORS, PREVIEWS
 from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS
 
 Recipe = Callable[[str], ModuleType]
@@ -28,9 +28,7 @@ def recipe(monkeypatch: pytest.MonkeyPatch) -> Iterator[Recipe]:
         sys.modules.pop(file.stem, None)
 
 
-def test_packages_that_the_archive_lacks_are_skipped_and_reported(
-    recipe: Recipe, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_missing_packages_fail_the_build_or_are_reported(recipe: Recipe, capsys: pytest.CaptureFixture[str]) -> None:
     packages = recipe("debian_packages")
     known = {
         "postgresql-17",
@@ -39,7 +37,9 @@ def test_packages_that_the_archive_lacks_are_skipped_and_reported(
         "postgresql-plpython3-17",
         "postgresql-18-cron",
     }
-    chosen = packages.chosen("17", known)
+    with pytest.raises(packages.SourceError, match=r"has no postgresql-17-hypopg, postgresql-17-repack, .*; omit 17"):
+        packages.chosen("17", known)
+    chosen = packages.chosen("17", known, preview=True)
     assert chosen == ["postgresql-17", "postgresql-17-jit", "postgresql-17-cron", "postgresql-plpython3-17"]
     assert "PostgreSQL 17: no package for bg_mon, decoderbufs" in capsys.readouterr().err
     with pytest.raises(packages.SourceError, match="no PostgreSQL 14; it has 17"):
@@ -52,11 +52,11 @@ def test_an_unknown_source_is_refused(recipe: Recipe) -> None:
         packages.install("tarball", ["17"])
 
 
-def test_the_image_has_all_versions_that_are_maintained() -> None:
+def test_the_default_build_has_the_versions_that_run_locally() -> None:
     maintained = [version for version in POSTGRES_VERSIONS if version not in END_OF_LIFE_VERSIONS]
     recipe = (ROOT / "images/postgres/Containerfile").read_text()
-    assert f'ARG MAJORS="{" ".join(maintained)}"' in recipe
-    assert list(map(str, MAJORS)) == maintained
+    assert f'ARG MAJORS="{" ".join(map(str, MAJORS))}"' in recipe
+    assert list(map(str, MAJORS + PREVIEWS)) == maintained
 
 
 def test_the_image_has_everything_that_its_programs_import() -> None:

@@ -46,6 +46,7 @@ def test_the_listed_components(sbom: ModuleType, tmp_path: Path) -> None:
     ]
     lacking = sbom.lacking('{"18": {"extensions": {}, "lacks": ["bg_mon"], "built without": []}}')
     text = sbom.bill("image", "1", iter(found), lacking)
+    assert sbom.bill("image", "1", iter(found)) == sbom.bill("image", "1", reversed(found)), "builds are reproducible"
     assert json.loads(text)["metadata"]["component"]["properties"] == [
         {"name": "pgherd:postgresql-18:lacks", "value": "bg_mon"}
     ]
@@ -70,7 +71,7 @@ def test_the_image_lists_its_components(image: tuple[str, Path]) -> None:
     python = root / "opt/pgherd/lib/python3.13/site-packages"
     assert sum("pkg:pypi" in one for one in listed) == len(list(python.glob("*.dist-info")))
     majors = {path.name for path in (root / "usr/lib/postgresql").glob("*")}
-    assert {one.partition("@")[2].partition(".")[0] for one in listed if "generic/postgresql@" in one} == majors
+    assert {one.partition("@")[2][:2] for one in listed if "generic/postgresql@" in one} == majors
 
 
 def test_the_image_has_descriptive_labels(image: tuple[str, Path]) -> None:
