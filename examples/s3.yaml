@@ -26,7 +26,7 @@ kind: OperatorConfiguration
 metadata:
   name: postgresql-operator-default-configuration
 configuration:
-  docker_image: pgherd/postgres:0.1.0
+  docker_image: ghcr.io/pgherd/postgres:0.1.0
   aws_or_gcp:
     wal_s3_bucket: archives
     additional_secret_mount: s3-authority
@@ -34,6 +34,6 @@ configuration:
   kubernetes:
     pod_environment_secret: s3-store
   logical_backup:
-    logical_backup_docker_image: pgherd/postgres:0.1.0
+    logical_backup_docker_image: ghcr.io/pgherd/postgres:0.1.0
     logical_backup_s3_bucket: dumps
     logical_backup_cronjob_environment_secret: s3-store

@@ -64,6 +64,7 @@ OWN: Mapping[str, Any] = {
         pullPolicy={"enum": ["Always", "IfNotPresent", "Never"]},
     ),
     "imagePullSecrets": OBJECTS,
+    "keepUnpublishedImages": YES,
     "replicaCount": {"type": "integer", "minimum": 0},
     "nameOverride": _or_null(NAME),
     "fullnameOverride": _or_null(NAME),

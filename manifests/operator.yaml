@@ -284,13 +284,15 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 data:
   api_port: '8080'
-  docker_image: docker.io/pgherd/postgres:0.1.0
+  connection_pooler_image: ghcr.io/pgherd/pooler:0.1.0
+  docker_image: ghcr.io/pgherd/postgres:0.1.0
   enable_admin_role_for_users: 'false'
   enable_crd_registration: 'true'
   enable_master_load_balancer: 'false'
   enable_patroni_failsafe_mode: 'true'
   enable_postgres_team_crd: 'false'
   enable_teams_api: 'false'
+  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.1.0
   pod_priority_class_name: pgherd-pod
   pod_security_restricted: 'true'
   pod_service_account_name: postgres-pod
@@ -318,7 +320,7 @@ spec:
         app.kubernetes.io/name: pgherd
         app.kubernetes.io/instance: pgherd
       annotations:
-        checksum/config: 6f0f10ae1be13bad45fe5d7a0417c7350be832b394185eca826c7dc6837785fe
+        checksum/config: 4048d4d28b8769797fb1fe3a2e226ef1394be0cc035ce031f03db8e0fe40b842
     spec:
       serviceAccountName: pgherd
       securityContext:
@@ -337,7 +339,7 @@ spec:
             app.kubernetes.io/instance: pgherd
       containers:
       - name: operator
-        image: docker.io/pgherd/operator:0.1.0
+        image: ghcr.io/pgherd/operator:0.1.0
         imagePullPolicy: IfNotPresent
         args:
         - run

@@ -43,7 +43,7 @@ def version() -> str:
 
 def image(name: str) -> str:
     """PGHERD_POSTGRES_IMAGE and PGHERD_OPERATOR_IMAGE, else what `make images` loads into our own nodes."""
-    return os.environ.get(f"PGHERD_{name.upper()}_IMAGE") or f"docker.io/pgherd/{name}:{version()}"
+    return os.environ.get(f"PGHERD_{name.upper()}_IMAGE") or f"ghcr.io/pgherd/{name}:{version()}"
 
 
 def kubeconfig() -> Path:

@@ -5,4 +5,6 @@ type: application
 version: 0.1.0
 appVersion: "0.1.0"
 kubeVersion: ">=1.27.0-0"
+home: https://github.com/pgherd/pgherd
+sources: [https://github.com/pgherd/pgherd]
 keywords: [postgresql, patroni, operator, database]

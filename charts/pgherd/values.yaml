@@ -1,13 +1,17 @@
 # values.schema.json lists every key, so Helm rejects misspelled ones.
 # To convert values of the Zalando operator's chart, run `pgherd helm-values -f old-values.yaml`.
 
-# -- The operator's image. The tag defaults to the chart's version.
+# -- The operator's image. The tag defaults to the chart's version. The default images of databases, poolers and
+# logical backups come from the same registry.
 image:
-  registry: docker.io
+  registry: ghcr.io
   repository: pgherd/operator
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# -- A release that was installed before images were published keeps its default images, so that an upgrade restarts
+# nothing. Set false once to switch to the published ones with a rolling update.
+keepUnpublishedImages: true
 
 # -- One replica holds the Lease. The other keeps its caches current and takes over within seconds.
 replicaCount: 2
@@ -26,7 +30,7 @@ existingConfiguration: ""
 # -- Operator options, as in an OperatorConfiguration (docs/reference). Omitted options keep their built-in
 # defaults. null removes a value that the chart sets.
 configuration:
-  # Defaults to docker.io/pgherd/postgres with the chart's version.
+  # Defaults to pgherd/postgres in image.registry, with the chart's version.
   docker_image: ""
   # The operator updates the CRDs at each start. Helm only creates missing ones.
   enable_crd_registration: true

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import platform
+import re
 import shutil
 import subprocess
 import tarfile
@@ -24,6 +25,10 @@ def load(node: Machine, archive: Path) -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         raise Unable(f"{archive} was not imported: {done.stderr.strip()[-600:]}")
+    # An installation from before images were published uses the other name, and so does a test of image updates.
+    for name in re.findall(r"ghcr\.io/(pgherd/\S+)", done.stdout):
+        tag = ("ctr", "--namespace=k8s.io", "images", "tag", "--force", f"ghcr.io/{name}", f"docker.io/{name}")
+        subprocess.run(inside(node, *tag, whole=True), capture_output=True, check=False)
 
 
 def load_pause() -> None:

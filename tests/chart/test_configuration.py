@@ -49,7 +49,9 @@ def test_the_configuration_follows_the_values(helm: Helm) -> None:
     for section, content in shipped.items():
         for key, value in content.items() if isinstance(content, dict) else ():
             assert value_of(config, f"{section}.{key}") == value
-    assert config.docker_image == f"docker.io/pgherd/postgres:{version()}"
+    assert config.docker_image == f"ghcr.io/pgherd/postgres:{version()}"
+    assert config.logical_backup.logical_backup_docker_image == config.docker_image
+    assert config.connection_pooler.connection_pooler_image == f"ghcr.io/pgherd/pooler:{version()}"
     assert config.kubernetes.pod_priority_class_name == "demo-pgherd-pod"
 
 

@@ -172,7 +172,7 @@ def test_a_user_without_permissions_gets_an_explanation(console: SharedConsole) 
 def test_the_console_itself_only_reads(trusts: bool, at: Audited, ann: httpx2.Client) -> None:
     """The API server also records the user on whose behalf it acted."""
     forecast = ann.get("/clusters/payments/payments-db/configuration?all=1").text
-    assert "docker.io/pgherd/postgres" in forecast, "made with the operator's configuration, which she may not read"
+    assert "ghcr.io/pgherd/postgres" in forecast, "made with the operator's configuration, which she may not read"
     assert ann.get("/operator/options").status_code == 403
     alone, persons = set(), set()
     for line in at.log.read_text().splitlines():

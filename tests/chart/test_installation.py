@@ -6,6 +6,7 @@ There are no controllers or nodes, so the tests create the pods that the operato
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import socket
 from collections.abc import Iterator
@@ -140,6 +141,30 @@ def test_install_upgrade_roll_back_uninstall(at: Audited, helm: Helm, tmp_path: 
 
     install(helm, {})  # again, over the kept objects
     assert deployment(at)["spec"]["replicas"] == 2
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("target", ["OperatorConfigurationCRD", "ConfigMap"])
+def test_an_upgrade_keeps_the_images_from_before_they_were_published(at: Audited, helm: Helm, target: str) -> None:
+    former = {
+        "docker_image": "docker.io/pgherd/postgres:0.1.0",
+        "connection_pooler.connection_pooler_image": "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1",
+        "logical_backup.logical_backup_docker_image": "ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1",
+    }
+
+    def images(values: dict[str, Any]) -> list[str]:
+        install(helm, {"configTarget": target} | values)
+        if target == "ConfigMap":
+            data = at.server.call("GET", f"/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}").body["data"]
+            return [data[path.rpartition(".")[2]] for path in former]
+        stored = at.server.call("GET", f"/apis/acid.zalan.do/v1/namespaces/{NAMESPACE}/operatorconfigurations/{NAME}")
+        return [functools.reduce(dict.__getitem__, path.split("."), stored.body["configuration"]) for path in former]
+
+    install(helm, {"configTarget": target} | {f"configuration.{path}": image for path, image in former.items()})
+    assert images({}) == list(former.values())
+    published = images({"keepUnpublishedImages": False})
+    assert all(image.startswith("ghcr.io/pgherd/") for image in published)
+    assert images({}) == published
 
 
 @pytest.mark.long

@@ -121,7 +121,7 @@ def test_the_operator_is_restricted(helm: Helm) -> None:
         "capabilities": {"drop": ["ALL"]},
         "readOnlyRootFilesystem": True,
     }
-    assert container["image"] == f"docker.io/pgherd/operator:{version()}"
+    assert container["image"] == f"ghcr.io/pgherd/operator:{version()}"
 
 
 def test_the_console_may_only_read(helm: Helm) -> None:

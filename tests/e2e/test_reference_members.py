@@ -83,7 +83,7 @@ def test_lazy_image(bare: Platform, pair: Cluster) -> None:
     path = f"{bare.apps}/statefulsets/{pair.name}"
     previous = bare.api.get(path)["spec"]["template"]["spec"]["containers"][0]["image"]
     # Another name of the same image.
-    image = previous.removeprefix("docker.io/") if previous.startswith("docker.io/") else f"{previous}-2"
+    image = previous.replace("ghcr.io/", "docker.io/") if previous.startswith("ghcr.io/") else f"{previous}-2"
     before = pair.uids()
     bare.settings(enable_lazy_spilo_upgrade=True, docker_image=image)
     eventually(

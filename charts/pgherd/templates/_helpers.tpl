@@ -101,8 +101,12 @@ helm.sh/resource-policy: keep
 {{/* The effective configuration: the chart's defaults, overridden by the values, without nulls. */}}
 {{- define "pgherd.configuration" -}}
 {{- $config := deepCopy .Values.configuration -}}
-{{- if not $config.docker_image -}}
-{{- $_ := set $config "docker_image" (printf "docker.io/pgherd/postgres:%s" .Chart.AppVersion) -}}
+{{- range (include "pgherd.defaultImages" . | fromYaml).images -}}
+{{- if .section -}}
+{{- $_ := set $config .section (set (default dict (get $config .section)) .option .image) -}}
+{{- else -}}
+{{- $_ := set $config .option .image -}}
+{{- end -}}
 {{- end -}}
 {{- if not (include "pgherd.clusterWide" .) -}}
 {{- $_ := set $config "enable_crd_registration" false -}}
