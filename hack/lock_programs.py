@@ -33,6 +33,9 @@ FILES = {
         "helm": "kubernetes-helm=4.1",
         "kubectl": "kubernetes-client=1.34",
         "shellcheck": "shellcheck",
+        "actionlint": "actionlint",
+        # Version 3 writes signatures that older verifiers cannot read.
+        "cosign": "cosign=2",
         "kube-apiserver": "kubernetes-server=1.34 etcd coredns",
     },
 }

@@ -1,7 +1,8 @@
 """Builds ``kubectl pgherd`` for krew: a self-contained program for this platform, and its manifest.
 
 ``python hack/krew [--release URL] [--into FOLDER]`` writes both to that folder, by default ``build/krew``. A release
-runs it once on each platform. If the manifest already exists, the platform is added to it.
+runs it once on each platform. If the manifest already exists, the platform is added to it. So is each
+other platform whose archive is in the folder.
 """
 
 from __future__ import annotations
@@ -35,21 +36,30 @@ def main() -> None:
     options = argparse.ArgumentParser(description=__doc__)
     options.add_argument("--release", default="https://github.com/pgherd/pgherd/releases/download/v{version}")
     options.add_argument("--into", type=Path, default=ROOT / "build/krew")
+    options.add_argument("--only-manifest", action="store_true", help="build no program")
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     given = options.parse_args()
     release, build = given.release.format(version=version), given.into.absolute()
-    system, machine = platform.system().lower(), ARCHITECTURES[platform.machine()]
-    archive = build / f"pgherd-{version}-{system}-{machine}.tar.gz"
-    _pack(_program(build), archive)
-    entry = {
+    if not given.only_manifest:
+        archive = build / f"pgherd-{version}-{platform.system().lower()}-{ARCHITECTURES[platform.machine()]}.tar.gz"
+        _pack(_program(build), archive)
+        print(f"{archive} ({archive.stat().st_size / 2**20:.0f} MiB)")
+    entries = [_entry(archive, release) for archive in sorted(build.glob(f"pgherd-{version}-*-*.tar.gz"))]
+    if not entries:
+        sys.exit(f"krew: {build} has no program of version {version}. Run this without --only-manifest.")
+    manifest = build / "pgherd.yaml"
+    manifest.write_text(yaml.safe_dump(_manifest(manifest, version, entries), sort_keys=False))
+    print(manifest)
+
+
+def _entry(archive: Path, release: str) -> dict[str, Any]:
+    *_, system, machine = archive.name.removesuffix(".tar.gz").split("-")
+    return {
         "selector": {"matchLabels": {"os": system, "arch": machine}},
         "uri": f"{release}/{archive.name}",
         "sha256": hashlib.sha256(archive.read_bytes()).hexdigest(),
         "bin": f"{PROGRAM}/{PROGRAM}",
     }
-    manifest = build / "pgherd.yaml"
-    manifest.write_text(yaml.safe_dump(_manifest(manifest, version, entry), sort_keys=False))
-    print(f"{archive} ({archive.stat().st_size / 2**20:.0f} MiB)\n{manifest}")
 
 
 def _program(build: Path) -> Path:
@@ -86,10 +96,11 @@ def _pack(folder: Path, archive: Path) -> None:
         pack.add(ROOT / "LICENSE", "LICENSE")
 
 
-def _manifest(previous: Path, version: str, entry: dict[str, Any]) -> dict[str, Any]:
+def _manifest(previous: Path, version: str, entries: list[dict[str, Any]]) -> dict[str, Any]:
     """Return the manifest, including platforms already built for this version."""
     spec = yaml.safe_load(previous.read_text())["spec"] if previous.is_file() else {}
     known = spec.get("platforms", []) if spec.get("version") == f"v{version}" else []
+    built = [entry["selector"] for entry in entries]
     return {
         "apiVersion": "krew.googlecontainertools.github.com/v1alpha2",
         "kind": "Plugin",
@@ -99,7 +110,7 @@ def _manifest(previous: Path, version: str, entry: dict[str, Any]) -> dict[str, 
             "homepage": "https://github.com/pgherd/pgherd",
             "shortDescription": "Manage PostgreSQL clusters and preview changes",
             "description": DESCRIPTION,
-            "platforms": [*(one for one in known if one["selector"] != entry["selector"]), entry],
+            "platforms": [*(one for one in known if one["selector"] not in built), *entries],
         },
     }
 

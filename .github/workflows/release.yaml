@@ -1,0 +1,95 @@
+# Pushing a tag publishes a release. A manual run builds and tests everything, but publishes nothing.
+# The steps are in hack/release, so that they also run locally (docs/develop/release.md).
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: release-${{ github.ref }}
+
+env:
+  RELEASE_REGISTRY: ghcr.io
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - run: hack/environment.sh development
+      - name: Check the version
+        run: .venv/bin/python hack/release check "$TAG"
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+      # Ubuntu restricts the user namespaces that local pods need without root.
+      - run: sudo --preserve-env=CI bash .ci/run
+
+  build:
+    strategy:
+      matrix:
+        include:
+          - {architecture: amd64, runner: ubuntu-24.04}
+          - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - run: sudo apt-get update && sudo apt-get install --yes buildah libossp-uuid16 zstd
+      - run: hack/environment.sh development
+      - run: .venv/bin/python hack/release build-plugin
+      - if: matrix.architecture == 'amd64'
+        run: |
+          .venv/bin/python hack/release build-package
+          .venv/bin/python hack/release build-bundle
+      - run: sudo buildah pull docker.io/library/debian:trixie-slim
+      - name: Build the images
+        run: >-
+          sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID
+          .venv/bin/python hack/release build-images
+      - run: sudo .venv/bin/python hack/release test-images
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-${{ matrix.architecture }}
+          path: build/release
+          retention-days: 7
+
+  publish:
+    if: github.event_name == 'push'
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    environment: release
+    permissions:
+      contents: write
+      packages: write
+      id-token: write # for signatures, and for PyPI's trusted publishing
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/download-artifact@v4
+        with: {pattern: release-*, merge-multiple: true, path: build/release}
+      - run: sudo apt-get update && sudo apt-get install --yes buildah skopeo
+      - run: hack/environment.sh development
+      # buildah, skopeo, Helm and cosign all read Docker's credentials.
+      - name: Log in to the registry
+        run: docker login "$RELEASE_REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      - run: .venv/bin/python hack/release push-images
+      - run: .venv/bin/python hack/release push-chart
+      - run: .venv/bin/python hack/release collect
+      - run: .venv/bin/python hack/release push-package
+        env:
+          RELEASE_INDEX: https://upload.pypi.org/legacy/
+      - name: Create the release
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file build/release/notes.md build/release/assets/*
+        env:
+          GH_TOKEN: ${{ github.token }}
