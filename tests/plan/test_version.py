@@ -67,16 +67,16 @@ def test_without_the_variable_the_version_comes_from_the_binary_folder() -> None
     assert lines(plan_cluster(seen)) == []
 
 
-NINETEEN = """
+TWENTY = """
 import json
 from operation_objects import operation
 from pgherd.api.crd import crds
 from plan.worlds import LEADER, REPLICA, lines, plan
 
 done = operation("Reload", status={"phase": "Succeeded", "completionTime": "2026-03-01T00:00:00Z"})
-spec, was = ({"postgresql": {"version": version}} for version in ("19", "18"))
+spec, was = ({"postgresql": {"version": version}} for version in ("20", "18"))
 print(*lines(plan([LEADER, REPLICA], spec=spec, was=was, extra=[done]), "version"))
-print('"17", "18", "19"]' in json.dumps(crds()))
+print('"18", "19", "20"]' in json.dumps(crds()))
 """
 
 
@@ -84,11 +84,11 @@ def test_the_next_major_version_is_one_line(tmp_path: Path) -> None:
     """In a copy of the package, that one line adds the version to manifests, CRDs and upgrades."""
     copy = shutil.copytree(Path(pgherd.__file__).parent, tmp_path / "pgherd", ignore=lambda *_: ["__pycache__"])
     text = (copy / "api/types.py").read_text()
-    assert text.count('"18"]') == 1
-    (copy / "api/types.py").write_text(text.replace('"18"]', '"18", "19"]'))
+    assert text.count('"19"]') == 1
+    (copy / "api/types.py").write_text(text.replace('"19"]', '"19", "20"]'))
     environment = {"PYTHONPATH": f"{tmp_path}:{Path(__file__).parents[1]}"}
-    done = subprocess.run([sys.executable, "-c", NINETEEN], capture_output=True, text=True, env=environment)
-    assert "spec.postgresql.version is 19, and 18 runs" in done.stdout, done.stderr
+    done = subprocess.run([sys.executable, "-c", TWENTY], capture_output=True, text=True, env=environment)
+    assert "spec.postgresql.version is 20, and 18 runs" in done.stdout, done.stderr
     assert done.stdout.splitlines()[1] == "True"
 
 
