@@ -4,7 +4,8 @@
 # Needs Debian's buildah, skopeo and docker-registry. The servers stop at the end; their data stays in build/rehearsal.
 set -eu
 cd "$(dirname "$0")/../.."
-address=${RELEASE_ADDRESS:-127.0.0.27}
+# Some commands of cosign accept a registry without TLS only at this loopback address.
+address=127.0.0.1
 work=$PWD/build/rehearsal
 release() { .venv/bin/python hack/release "$@"; }
 program() { .venv/bin/python hack/programs.py "$1"; }
@@ -13,8 +14,10 @@ for needed in buildah skopeo docker-registry curl; do
 done
 cosign=$(program cosign)
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml | head -1)
-export RELEASE_REGISTRY="$address:5000" RELEASE_INDEX="http://$address:8081/" RELEASE_PLAIN_HTTP=1
+export RELEASE_REGISTRY="$address:5027" RELEASE_INDEX="http://$address:8027/" RELEASE_PLAIN_HTTP=1
 export RELEASE_KEY="$work/cosign.key" COSIGN_PASSWORD='' UV_PUBLISH_USERNAME=rehearsal UV_PUBLISH_PASSWORD=rehearsal
+# Otherwise cosign asks Sigstore for its keys, even if it uses none of them.
+export SIGSTORE_REKOR_PUBLIC_KEY="$work/cosign.pub" TUF_MIRROR="${RELEASE_INDEX}none"
 rm -rf "$work" build/release/assets
 mkdir -p "$work/index"
 "$cosign" generate-key-pair --output-key-prefix "$work/cosign"
@@ -28,7 +31,7 @@ END
 .venv/bin/uv pip install --quiet --python "$work/python" pypiserver
 docker-registry serve "$work/registry.yaml" > "$work/registry.log" 2>&1 &
 registry=$!
-"$work/python/bin/pypi-server" run -i "$address" -p 8081 -a . -P . --disable-fallback "$work/index" \
+"$work/python/bin/pypi-server" run -i "$address" -p 8027 -a . -P . --disable-fallback "$work/index" \
     > "$work/index.log" 2>&1 &
 index=$!
 trap 'kill $registry $index' EXIT
@@ -52,17 +55,17 @@ verify() {
     "$cosign" "$action" --key "$work/cosign.pub" --insecure-ignore-tlog "$@" > "$work/verify.log" 2>&1 ||
         { cat "$work/verify.log" >&2; exit 1; }
 }
-verify verify --allow-http-registry "$RELEASE_REGISTRY/pgherd/charts/pgherd:$version"
+verify verify "$RELEASE_REGISTRY/pgherd/charts/pgherd:$version"
 verify verify-blob --bundle build/release/assets/SHA256SUMS.bundle build/release/assets/SHA256SUMS
 (cd build/release/assets && sha256sum --quiet --check SHA256SUMS)
 for name in operator pooler postgres; do
     [ -d "$work/registry/docker/registry/v2/repositories/pgherd/$name" ] || continue
     for tag in $(skopeo list-tags --tls-verify=false "docker://$RELEASE_REGISTRY/pgherd/$name" | grep -o "\"${version}[^\"]*"); do
         image=$RELEASE_REGISTRY/pgherd/$name:${tag#\"}
-        verify verify --allow-http-registry "$image"
+        verify verify "$image"
         case $image in *-amd64 | *-arm64)
-            verify verify-attestation --allow-http-registry --type cyclonedx "$image"
-            verify verify-attestation --allow-http-registry --type slsaprovenance1 "$image" ;;
+            verify verify-attestation --type cyclonedx "$image"
+            verify verify-attestation --type slsaprovenance1 "$image" ;;
         esac
         echo "release: verified $image"
     done
