@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from desired.contexts import context, manifest
-from pgherd.ui.access_table import access, proposed_login, settings
+from pgherd.ui.access_table import access, command, proposed_login, settings
 
 SHOP = {"shop": {"defaultUsers": True, "schemas": {"data": {}, "history": {"defaultUsers": True}}}}
 
@@ -28,3 +28,13 @@ def test_the_pooler_and_the_secret_are_shown_only_if_they_exist() -> None:
     assert shown["pooler URI"] == "postgresql://shop_reader_user@acid-demo-pooler.pg-demo.svc:5432/shop?sslmode=require"
     assert shown["Secret"] == "shop-reader-user.acid-demo.credentials.postgresql.acid.zalan.do"
     assert not {"pooler URI", "Secret"} & settings(context(manifest()), "other", "postgres").keys()
+
+
+def test_replicas_have_their_own_service_and_pooler() -> None:
+    shown = settings(context(manifest(enableConnectionPooler=True)), "a b", "shop", replica=True)
+    assert shown["URI"] == "postgresql://a%20b@acid-demo-repl.pg-demo.svc:5432/shop?sslmode=require"
+    told = command("connect", context(manifest()), "a b", "shop", replica=True)
+    assert told == "pgherd connect acid-demo -n pg-demo -U 'a b' -d shop --replica"
+    assert "pooler URI" not in shown
+    shown = settings(context(manifest(enableReplicaConnectionPooler=True)), "app", "shop", replica=True)
+    assert "@acid-demo-pooler-repl.pg-demo.svc:" in shown["pooler URI"]

@@ -6,6 +6,7 @@ them. Manual grants are not included.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -16,7 +17,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
 from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
-from pgherd.desired.names import ServiceRole
+from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.poolers.settings import poolers
 
 ORIGINS: Mapping[RoleOrigin, str] = {
@@ -143,19 +144,25 @@ def _grant(grant: Grant) -> str:
     return f"{grant.role}: {', '.join(map(str, grant.privileges))}{place}"
 
 
-def settings(ctx: Context, role: str, database: str) -> Mapping[str, str]:
-    """Return connection strings by label, without passwords, and the Secret that has them with the password."""
-    name, namespace = ctx.name, ctx.namespace
-    host = f"{name}.{namespace}.svc"
-    forward = f"kubectl port-forward -n {namespace} service/{name} 5432"
+def settings(ctx: Context, role: str, database: str, *, replica: bool = False) -> Mapping[str, str]:
+    """Return what ``pgherd connect`` prints, by label: strings without passwords, and the Secret that has them."""
+    service, other = ServiceRole.MASTER, ServiceRole.REPLICA
     server = Server.ANY if ctx.is_standby else Server.WRITABLE
+    if replica:
+        service, other, server = other, service, Server.PREFERABLY_REPLICA
+    host, fallback = (f"{service_name(ctx, one)}.{ctx.namespace}.svc" for one in (service, other))
     secret = next((one.name for one in role_secrets(ctx) if one.role == role), "")
-    pooled = pooler_strings(f"{name}-pooler.{namespace}.svc", database, role)
+    pooled = pooler_strings(f"{pooler_name(ctx, service)}.{ctx.namespace}.svc", database, role)
     return {
-        "psql on this machine": f"pgherd psql {name} -n {namespace} -U {role} -d {database}",
         **connection_strings(host, 5432, database, role),
-        **(pooled if ServiceRole.MASTER in poolers(ctx) else {}),
-        **failover_strings((host, f"{name}-repl.{namespace}.svc"), server, database, role),
+        **(pooled if service in poolers(ctx) else {}),
         **({"Secret": secret} if secret else {}),
-        "From outside": f"{forward} & psql 'host=localhost user={role} dbname={database} sslmode=require'",
+        **failover_strings((host, fallback), server, database, role),
+        **({} if replica else {"psql on this machine": command("psql", ctx, role, database)}),
     }
+
+
+def command(verb: str, ctx: Context, role: str, database: str, *, replica: bool = False) -> str:
+    """Return the ``pgherd`` command for this login."""
+    words = ["pgherd", verb, ctx.name, "-n", ctx.namespace, "-U", role, "-d", database]
+    return shlex.join([*words, "--replica"] if replica else words)

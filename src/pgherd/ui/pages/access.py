@@ -8,7 +8,7 @@ from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
-from pgherd.ui.access_table import Access, access, proposed_login, settings
+from pgherd.ui.access_table import Access, access, command, proposed_login, settings
 from pgherd.ui.page_request import Page, PageRequest
 
 logger = logging.getLogger(__name__)
@@ -31,14 +31,24 @@ async def _page(request: PageRequest, shown: str = "") -> Page:
         raise PgherdError(f"{request.key}: cannot list roles because the manifest is invalid. To fix: edit it")
     table = access(ahead.planned.context)
     secret = await _secret(request, table, shown) if shown else None
-    role, database = proposed_login(table, shown)
+    logins = [row.name for row in table.roles if row.logs_in]
+    databases = list(dict.fromkeys((*(row.name for row in table.databases), "postgres")))
+    asked = request.query("role")
+    role, database = proposed_login(table, shown or (asked if asked in logins else ""))
+    if role == asked and request.query("database") in databases:
+        database = request.query("database")
+    replica = request.query("server") == "replica"
     content = {
         "key": request.key,
         "access": table,
         "shown": shown,
         "secret": secret,
-        "settings": settings(ahead.planned.context, role, database),
+        "settings": settings(ahead.planned.context, role, database, replica=replica),
+        "command": command("connect", ahead.planned.context, role, database, replica=replica),
         "role": role,
+        "databases": databases,
+        "database": database,
+        "replica": replica,
         "offers": await request.offers(),
         "blind": ahead.blind,
     }

@@ -72,6 +72,19 @@ document.addEventListener("keydown", (event) => {
   location.search = new URLSearchParams({ at: event.target.value, by });
 });
 
+// A page without HTTPS has no clipboard API. If the older command fails too, the text stays selected.
+async function copy(code, confirm, reset) {
+  try {
+    await navigator.clipboard.writeText(code.textContent);
+  } catch {
+    getSelection().selectAllChildren(code);
+    if (!document.execCommand("copy")) return;
+    getSelection().removeAllRanges();
+  }
+  confirm();
+  setTimeout(reset, 1200);
+}
+
 document.addEventListener("click", (event) => {
   const line = event.target.closest(".timeline");
   const field = document.getElementById("at");
@@ -82,12 +95,12 @@ document.addEventListener("click", (event) => {
     field.value = moment.toISOString().replace(/\.\d+/, "");
     field.form.requestSubmit();
   }
+  const button = event.target.closest("[data-copies]");
   const code = event.target.closest("[data-copy], .command code");
-  if (code && !String(getSelection())) {
-    navigator.clipboard?.writeText(code.textContent).then(() => {
-      code.classList.add("copied");
-      setTimeout(() => code.classList.remove("copied"), 1200);
-    });
+  if (button) {
+    copy(button.previousElementSibling, () => { button.textContent = "Copied"; }, () => { button.textContent = "Copy"; });
+  } else if (code && !String(getSelection())) {
+    copy(code, () => code.classList.add("copied"), () => code.classList.remove("copied"));
   }
   if (!event.target.closest("details.more")) {
     document.querySelectorAll("details.more[open]").forEach((menu) => { menu.open = false; });
