@@ -51,6 +51,7 @@ rules:
   resources:
   - pods
   verbs:
+  - create
   - get
   - list
   - watch

@@ -10,6 +10,7 @@ NOT_SEEN_HERE = {
     "patch endpoints": "the same",
     "patch persistentvolumeclaims": "a volume that grows",
     "delete persistentvolumeclaims": "volumes are made by a controller",
+    "create pods": "the check of spec.extensions",
     "delete pods": "a rolling update",
     "patch pods/resize": "a running pod gets more CPU",
     "delete postgresqls.acid.zalan.do": "a look into the past whose time is over",

@@ -596,6 +596,9 @@ BACKUP = {
         backup_proof_schedule="5 4 * * *",
     ),
     "enableLogicalBackup": _spec(enableLogicalBackup=True),
+    "extensions": _spec(
+        enableBackupProof=True, extensions=[{"name": "pg_ivm", "image": "pg-ivm:1", "preload": ["pg_ivm"]}]
+    ),
     "maxReplicaLag": _spec(_POOLERS, maxReplicaLag="16Mi"),
     "hibernated": _spec({**_POOLERS, **_BACKUP}, hibernated=True),
     "logicalBackup_of_manifest": _spec(_BACKUP, logicalBackupSchedule="1 2 * * *", logicalBackupRetention="3 days"),

@@ -540,6 +540,31 @@ spec:
                 - secretName
                 description: 'Move this cluster''s databases to another PostgreSQL server while clients keep writing: `pgherd
                   export`.'
+              extensions:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                      pattern: ^[a-z]([-_a-z0-9]{0,48}[a-z0-9])?$
+                      description: Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`.
+                    image:
+                      type: string
+                      pattern: ^[a-zA-Z0-9][-._:/@a-zA-Z0-9]*$
+                      description: Image with files in `/usr/lib/postgresql/MAJOR/lib` and `/usr/share/postgresql/MAJOR`,
+                        as in Debian's packages. It can hold several major versions.
+                    preload:
+                      type: array
+                      items:
+                        type: string
+                        pattern: ^[a-zA-Z0-9][-._a-zA-Z0-9]*$
+                      description: Libraries of this image to append to `shared_preload_libraries`, without `.so`.
+                  required:
+                  - name
+                  - image
+                description: Images with extensions that the database image lacks. A separate pod checks them before any member
+                  gets them.
               fastFailover:
                 type: boolean
                 description: With asynchronous replication, promote a replica as soon as the primary's pod is known to have

@@ -27,9 +27,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [pgherd.io]
   resources: [postgresoperations/status]
   verbs: [patch]
+# The operator creates only the pods that check spec.extensions.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [create, get, list, watch, patch, delete]
 # To change CPU and memory without a restart.
 - apiGroups: [""]
   resources: [pods/resize]

@@ -196,6 +196,17 @@ spec:
     stage: "follow"
     # Replicate to the source after the switch, so that `back` loses no row.
     wayBack: true
+  # Images with extensions that the database image lacks. A separate pod checks them before any member
+  # gets them.
+  extensions:
+  -
+    # Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`.
+    name: "example"
+    # Image with files in `/usr/lib/postgresql/MAJOR/lib` and `/usr/share/postgresql/MAJOR`, as in
+    # Debian's packages. It can hold several major versions.
+    image: "example"
+    # Libraries of this image to append to `shared_preload_libraries`, without `.so`.
+    preload: ["example"]
   # With asynchronous replication, promote a replica as soon as the primary's pod is known to have
   # stopped. Transactions that the replica has not received are lost. By default the pod has `ttl`
   # seconds to return with all its data. Synchronous clusters lose nothing and always fail over

@@ -21,6 +21,7 @@ from localkube.node.images import Images
 from localkube.node.pod import Access, Machine, Pod
 from localkube.node.proxy import ServiceProxy
 from localkube.node.sandbox import probe
+from localkube.schema import published
 
 LOG = logging.getLogger(__name__)
 RETRY = 2.0
@@ -216,7 +217,13 @@ class Agent:
             "capacity": amounts,
             "allocatable": amounts,
             "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}, {"type": "Hostname", "address": "localhost"}],
-            "nodeInfo": {"kernelVersion": platform.release(), "operatingSystem": "linux", "osImage": "localkube"},
+            "nodeInfo": {
+                "kernelVersion": platform.release(),
+                "operatingSystem": "linux",
+                "osImage": "localkube",
+                "kubeletVersion": f"v{published()['version']}",
+                "containerRuntimeVersion": "localkube://1.0",
+            },
             "conditions": [{"type": "Ready", "status": "True", "reason": "KubeletReady", "lastTransitionTime": now()}],
         }
         name = self._settings.name

@@ -41,6 +41,9 @@ NOT_NEEDED = (
     "include", "info", "man", "sbin", "share/man", "share/info", "share/doc", "share/gtk-doc", "etc/conda", "lib/cmake",
     "lib/pkgconfig", "lib/pgxs", "lib/*.a",
 )  # fmt: skip
+RELOCATABLE = ("postgres", "pg_config", "pg_ctl", "initdb", "pg_upgrade")
+"""Programs whose prefix is padded with slashes instead. They have its length compiled in, and with another length a
+copy of them would not find its files relative to itself."""
 
 
 @dataclass(frozen=True)
@@ -188,6 +191,9 @@ def _settle(path: Path, built_for: bytes, place: bytes, *, binary: bool) -> None
         raise PackageError(
             f"{os.fsdecode(place)} is longer than {len(built_for)} bytes. To fix: PGHERD_HOME=/a/shorter/path"
         )
+
+    if path.name in RELOCATABLE:
+        place = place.ljust(len(built_for), b"/")
 
     def filled(text: re.Match[bytes]) -> bytes:
         return text[0].replace(built_for, place).ljust(len(text[0]), b"\0")

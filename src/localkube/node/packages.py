@@ -38,7 +38,7 @@ def place_of(major: int, cache: Path) -> Path:
     if major in PREVIEWS:
         return previews.place_of(major, cache)
     program = _of_conda(major)
-    return cache / "postgresql" / program.edition if program else wheels.place_of(major, cache)
+    return cache / "postgresql" / f"{program.edition}-relocatable" if program else wheels.place_of(major, cache)
 
 
 def fetch_later(majors: Iterable[int], cache: Path) -> None:

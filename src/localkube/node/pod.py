@@ -22,6 +22,7 @@ from localkube.node.container import Container
 from localkube.node.environment import Sources
 from localkube.node.images import Images
 from localkube.node.inside import PodContext
+from localkube.node.installation import PackageError
 from localkube.node.sandbox import Sandbox
 from localkube.node.volumes import MountError, Volumes
 
@@ -116,7 +117,7 @@ class Pod:
     def refresh_volumes(self) -> None:
         """A Secret, a ConfigMap or the pod's own labels have changed."""
         if self.running_containers:
-            with contextlib.suppress(MountError):
+            with contextlib.suppress(MountError, PackageError):
                 self._volumes.prepare()
 
     async def run(self, predecessor: Awaitable[None] | None) -> None:

@@ -2,7 +2,8 @@
 
 Nothing is mounted. A container's root is a directory (``PGHERD_POD_ROOT``), and a mount is a symlink to the volume's
 directory. A claim's directory outlives the pod; an ephemeral volume has no claim and does not. Files of Secrets and
-ConfigMaps are replaced atomically whenever they change.
+ConfigMaps are replaced atomically whenever they change. An image volume is the directory ``images/REFERENCE`` of the
+home.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from pathlib import Path
 from localkube.api import Object, Status
 from localkube.node.environment import ConfigError, Sources
 from localkube.node.images import Image
+from localkube.node.installation import PackageError
 from localkube.node.sandbox import Sandbox
 
 SKELETON = (
@@ -99,9 +101,18 @@ class Volumes:
         place = self.directory / ".volumes" / str(volume["name"])
         if claim := volume.get("persistentVolumeClaim"):
             place = claim_directory(self.home, self._claim(claim["claimName"]))
+        elif "image" in volume:
+            return self._image(volume["image"]["reference"])
         elif "hostPath" in volume:
             return Path(str(volume["hostPath"]["path"]))
         self.make_directory(place)
+        return place
+
+    def _image(self, reference: str) -> Path:
+        """Return the directory that stands for an image's files. Raises PackageError if there is none."""
+        place = self.home / "images" / reference
+        if ".." in place.parts or Path(reference).is_absolute() or not place.is_dir():
+            raise PackageError(f'localkube downloads no images: put the files of "{reference}" into {place}')
         return place
 
     def _claim(self, name: str) -> Object:
@@ -124,7 +135,9 @@ class Volumes:
                 yield path, content, mode & 0o700
         elif config := volume.get("configMap"):
             yield from self._keys("configmaps", config, place, config.get("defaultMode"))
-        elif not any(kind in volume for kind in ("persistentVolumeClaim", "emptyDir", "ephemeral", "hostPath")):
+        elif not any(
+            kind in volume for kind in ("persistentVolumeClaim", "emptyDir", "ephemeral", "hostPath", "image")
+        ):
             kinds = ", ".join(sorted(set(volume) - {"name"}))
             raise ConfigError(f"localkube does not do this kind of volume: {kinds}; a real cluster does")
 

@@ -22,6 +22,7 @@ from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     CopyBeside,
@@ -116,9 +117,15 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
     clients.check_leadership()
     patroni = Members(clients.http, target.patroni)
     match step:
-        case RestartMember(primary=True) | RecreatePod(primary=True) | Switchover() | Failover():
-            await interrupt(clients, target, step)
-        case TakeOver() | ExchangeData() | NameData():
+        case (
+            RestartMember(primary=True)
+            | RecreatePod(primary=True)
+            | Switchover()
+            | Failover()
+            | TakeOver()
+            | ExchangeData()
+            | NameData()
+        ):
             await interrupt(clients, target, step)
         case Apply():
             await objects.apply(clients.kube, step)
@@ -136,6 +143,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await objects.forget_state(clients.kube, step)
         case PatchObject():
             await objects.patch_object(clients.kube, step)
+        case CheckExtensions():
+            await objects.check_extensions(clients.kube, step)
         case ResizePod():
             await objects.resize(clients.kube, step)
         case AdjustVolume():

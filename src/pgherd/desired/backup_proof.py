@@ -13,6 +13,7 @@ from pgherd.desired.manifest import Manifest, present, without_nulls
 from pgherd.desired.names import proof_job_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.affinity import node_affinity, tolerations
+from pgherd.desired.pods.extensions import extension_containers
 from pgherd.desired.pods.postgres_environment import DATA_PATH, postgres_environment
 from pgherd.desired.pods.resources import RequestedResources, container_resources, postgres_defaults
 from pgherd.desired.pods.security import container_security, pod_security
@@ -23,7 +24,7 @@ from pgherd.desired.pods.volumes import POSTGRES, Placement, pod_volumes
 _TTL = 3600
 _SERVER_VARIABLES = frozenset({"SPILO_CONFIGURATION"})
 """Omitted, because the CronJob would otherwise change with every parameter."""
-_SHAREABLE_VOLUMES = frozenset({"emptyDir", "secret", "configMap", "projected"})
+_SHAREABLE_VOLUMES = frozenset({"emptyDir", "secret", "configMap", "projected", "image"})
 """Volume types that several pods can mount, including archive credentials. A claim may be exclusive to the member."""
 
 
@@ -70,6 +71,7 @@ def _pod_template(ctx: Context) -> Manifest:
             "serviceAccountName": ctx.config.kubernetes.pod_service_account_name,
             "tolerations": tolerations(ctx),
             "affinity": present({"nodeAffinity": node_affinity(ctx)}),
+            "initContainers": extension_containers(ctx),
             "containers": [_container(ctx, [placement.mount for placement in placements])],
             "volumes": list(volumes.values()),
         }

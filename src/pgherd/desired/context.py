@@ -96,6 +96,8 @@ class Context:
         the oldest version among the members; empty if unknown.
     ``held_parameters``
         errors of parameters with which PostgreSQL would not start; ``postgresql`` has their current values.
+    ``image_volumes``
+        ``spec.extensions`` are mounted as image volumes, instead of being copied by init containers.
     ``stream_names``
         application id → name of the live FabricEventStream, which keeps its name.
     """
@@ -126,6 +128,7 @@ class Context:
     has_legacy_backup_job: bool = False
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
+    image_volumes: bool = False
 
     @property
     def name(self) -> str:

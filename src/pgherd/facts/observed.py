@@ -51,6 +51,7 @@ class Observed:
     ``rollout_wait_reason``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
     when this one need not wait.
     ``staying``: true if some node is reachable and not draining.
+    ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     role of the cluster changes.
     ``gates``: the pooler gates that have reported their settings.
@@ -70,6 +71,7 @@ class Observed:
     learned: Container[fingerprint.Learned] = ()
     leaving: Mapping[str, str] = field(default_factory=dict)
     staying: bool = False
+    image_volumes: bool = False
     rollout_wait_reason: str = ""
     named: NamedObjects = field(default_factory=NamedObjects)
     teams: Teams = field(default_factory=Teams)

@@ -60,14 +60,12 @@ class ContainerStatus(Part, frozen=True, kw_only=True):
     """The amounts in effect. None if the node cannot resize containers in place."""
 
 
-_KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration"}
+_KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration", "PGHERD_EXTENSIONS": "extensions"}
 """Variable → field of :class:`Container`."""
 
 
 class Container(Part, frozen=True, kw_only=True):
-    """A container as specified, which may differ from the running one. Of ``env`` only ``PGVERSION`` and
-    ``SPILO_CONFIGURATION`` are kept, as ``version`` and ``configuration``.
-    """
+    """A container as specified, which may differ from the running one. Of ``env`` only :data:`_KEPT` is kept."""
 
     name: str = ""
     image: str = ""
@@ -75,6 +73,7 @@ class Container(Part, frozen=True, kw_only=True):
     env: msgspec.Raw = EMPTY
     version: str = ""
     configuration: str = ""
+    extensions: str = ""
 
     def __post_init__(self) -> None:
         env = bytes(self.env)
@@ -91,9 +90,15 @@ class SecretVolume(Part, frozen=True, kw_only=True):
     secret_name: str = ""
 
 
-class Volume(Part, frozen=True, kw_only=True):
-    """A pod volume. Only Secret sources are decoded."""
+class ImageVolume(Part, frozen=True, kw_only=True):
+    """``image`` of a volume: only its presence matters."""
 
+
+class Volume(Part, frozen=True, kw_only=True):
+    """A pod volume. Only Secret and image sources are decoded."""
+
+    name: str = ""
+    image: ImageVolume | None = None
     secret: SecretVolume | None = None
 
 

@@ -54,10 +54,18 @@ class NodeSpec(Part, frozen=True, kw_only=True):
     taints: tuple[Taint, ...] = ()
 
 
+class NodeInfo(Part, frozen=True, kw_only=True):
+    """Versions such as ``v1.35.1`` and ``containerd://2.1.4``."""
+
+    kubelet_version: str = ""
+    container_runtime_version: str = ""
+
+
 class NodeStatus(Part, frozen=True, kw_only=True):
     """``Ready`` is among the conditions."""
 
     conditions: tuple[Condition, ...] = ()
+    node_info: NodeInfo = NodeInfo()
 
 
 class Node(View, frozen=True, kw_only=True):

@@ -22,13 +22,14 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT
 from pgherd.forecast import databases
 from pgherd.forecast.members import lead, started
-from pgherd.forecast.objects import VIEWS, applied, by_others, created
+from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
 from pgherd.forecast.world import World
 from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     CopyBeside,
@@ -107,8 +108,8 @@ def take_effect(world: World, step: Step) -> None:
                 world.remove(kind, step.namespace, name)
         case PatchObject():
             _patch(world, step)
-        case ResizePod():
-            _resize(world, step)
+        case CheckExtensions() | ResizePod():
+            _succeed(world, step)
         case CreateOperation():
             world.put("PostgresOperation", applied(step.manifest, None, world.uid()))
         case ForOperation():
@@ -142,8 +143,11 @@ def _adopt(world: World, step: Adopt) -> None:
     )
 
 
-def _resize(world: World, step: ResizePod) -> None:
-    """Mark the pod as resized. In the model, every node has room."""
+def _succeed(world: World, step: CheckExtensions | ResizePod) -> None:
+    """Finish the work of a node. In the model, every check passes and every node has room."""
+    if isinstance(step, CheckExtensions):
+        world.put("Pod", finished_pod(step.pods[0], world.uid()))
+        return
     marks = {"annotations": {TEMPLATE_DIGEST: step.request.template, RESIZE: None}}
     world.change_instances(lambda instance: _patched_pod(instance, marks) if instance.name == step.name else instance)
 

@@ -66,6 +66,13 @@ def pod(template: Manifest, name: str, namespace: str, uid: str) -> View:
     return _decode({"kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}, "status": status})
 
 
+def finished_pod(manifest: Manifest, uid: str) -> View:
+    """Return a pod whose containers have succeeded."""
+    ended = [{"name": one["name"], "state": {"terminated": {}}} for one in manifest["spec"]["containers"]]
+    status = {"phase": "Succeeded", "containerStatuses": ended}
+    return _decode({**manifest, "metadata": {**manifest["metadata"], "uid": uid}, "status": status})
+
+
 def _view(manifest: Manifest, previous: View | None, uid: str, manager: Manifest) -> View:
     known = previous.metadata if previous is not None else None
     generation = known.generation + 1 if known else 1

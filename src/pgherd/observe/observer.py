@@ -21,6 +21,7 @@ from pgherd.desired.pods.references import pod_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.errors import Forbidden, ManifestError
 from pgherd.facts.draining_nodes import draining, lost
+from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.fingerprint import Learned
 from pgherd.facts.key import Key
 from pgherd.facts.named_objects import NamedObjects
@@ -86,6 +87,7 @@ class Observer:
             learned=self.learned,
             leaving=going,
             staying=any(node.metadata.name not in {*going, *silent} for node in self.caches.nodes()),
+            image_volumes=_has_extensions(manifest) and have_image_volumes(self.caches.nodes()),
             named=named,
             teams=await self._teams(resource, manifest, config),
             logins=await pending_logins(self.surroundings.kube, self.caches, key),
@@ -192,3 +194,7 @@ class Observer:
         if "Secret" not in self.caches.refusals(key.namespace):
             return names
         return {**names, "Secret": (*names["Secret"], *previous_names(self.caches, key, context))}
+
+
+def _has_extensions(manifest: Postgresql | ManifestError | None) -> bool:
+    return isinstance(manifest, Postgresql) and bool(manifest.spec.extensions)

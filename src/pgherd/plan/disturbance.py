@@ -28,6 +28,7 @@ from pgherd.api.operation import Phase
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.extensions import is_unproven
 from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, role_change
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
@@ -151,7 +152,9 @@ class Pass(Cluster):
         )
 
     def _template_is_held(self) -> bool:
-        """True if the new pod template waits for a rollout slot or a missing object."""
+        """True if the new pod template waits for a rollout slot, a missing object or the check of its extensions."""
+        if is_unproven(self.observed, self.context):
+            return True
         if not self.observed.rollout_wait_reason and not self.observed.named.missing:
             return False
         return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in self.pods)

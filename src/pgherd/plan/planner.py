@@ -46,6 +46,7 @@ from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
+from pgherd.plan.members.extensions import plan_extension_check
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
@@ -108,6 +109,8 @@ CONCERNS = (
     Concern("disruption budgets", plan_disruption, needs=(discovery,), independent=True),
     # With other labels it would block no traffic, or all of it.
     Concern("network policy", plan_network_policy, needs=(discovery,)),
+    # Its pod does not start without the account. The pods wait for the result.
+    Concern("extension check", plan_extension_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
     # - discovery: members with different settings cannot find each other.

@@ -34,6 +34,7 @@ from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.data.clone import RESTORE_COMMAND
 from pgherd_instance.data.replay import recovered
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.extensions import combine
 from pgherd_instance.main import user
 
 logger = logging.getLogger(__name__)
@@ -66,6 +67,7 @@ def main(_: Sequence[str]) -> int:
     if os.geteuid() == 0 and environment.paths.root is None:
         user.drop_root(environment.paths, COMMAND)
     user.ensure()
+    combine.provide(os.environ, environment.paths)
     try:
         source = _newest(environment)
         backup = source.contents.backups[-1]

@@ -24,6 +24,7 @@ from pgherd_instance.config.environment import Environment, host_port, is_on
 from pgherd_instance.config.machine import Installation, Machine
 from pgherd_instance.config.merge import merged
 from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.extensions.declared import declared
 from pgherd_instance.patroni import access
 
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
@@ -68,6 +69,7 @@ def configure(environment: Environment, machine: Machine) -> Configured:
         version = f"{major}.{installation.minor}"
         notes.append(f"incremental backups are disabled: WAL summaries can block a promotion of PostgreSQL {version}")
     patroni = merged(generated, environment.user)
+    notes += _preload_extensions(patroni["postgresql"]["parameters"], environment, installation)
     patroni["bootstrap"]["initdb"] = options
     notes += locale_notes if not machine.data_version else []
     if user_postgresql.get("pg_hba"):
@@ -77,9 +79,20 @@ def configure(environment: Environment, machine: Machine) -> Configured:
     _complete_bootstrap_hba(patroni["bootstrap"], environment)
     asked = user_postgresql.get("bin_dir")
     free = not (machine.data_version or machine.cluster_version)
-    bin_dir = str(environment.paths.real(asked)) if asked and free else installation.bin_dir
+    bin_dir = str(environment.paths.programs(asked)) if asked and free else installation.bin_dir
     patroni["postgresql"]["bin_dir"] = bin_dir
     return Configured(patroni, notes, bin_dir)
+
+
+def _preload_extensions(parameters: dict[str, Any], environment: Environment, installation: Installation) -> list[str]:
+    """Append the libraries of ``spec.extensions``, and return a note on each one that is missing."""
+    desired = [name for one in declared(environment.variables, environment.paths) for name in one.preload]
+    if present := [name for name in desired if name in installation.libraries]:
+        listed = [name.strip() for name in str(parameters.get("shared_preload_libraries") or "").split(",")]
+        parameters["shared_preload_libraries"] = ",".join(dict.fromkeys(filter(None, (*listed, *present))))
+    return [
+        f"spec.extensions: {name} is missing for this version; not preloaded" for name in desired if name not in present
+    ]
 
 
 def membership(environment: Environment) -> dict[str, Any]:

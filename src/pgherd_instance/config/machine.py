@@ -92,7 +92,7 @@ def installations(paths: Paths) -> dict[str, Installation]:
     found: dict[str, Installation] = {}
     module = any(paths.real("/").glob(PAM_MODULE))
     try:
-        directories = list(paths.real("/usr/lib/postgresql").iterdir())
+        directories = list(paths.installed.iterdir())
     except OSError:
         return found
     for directory in directories:

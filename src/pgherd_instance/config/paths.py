@@ -17,6 +17,7 @@ from pathlib import Path, PurePosixPath
 
 SOCKET_PATH_LIMIT = 107
 SOCKET_NAME = ".s.PGSQL."
+INSTALLED = "/usr/lib/postgresql"
 
 
 @dataclass(frozen=True)
@@ -72,8 +73,24 @@ class Paths:
         """The directory of ``patronictl`` and ``psql``. Written only below a pod root; an image has its own."""
         return self.real("/usr/bin")
 
+    @property
+    def combined(self) -> Path:
+        """The root of PostgreSQL with ``spec.extensions`` (:mod:`pgherd_instance.extensions.combine`)."""
+        return self.real("/opt/postgresql/root")
+
+    @property
+    def installed(self) -> Path:
+        """The directory with one installation per major version. It includes the extensions once they are combined."""
+        extended = self.combined / INSTALLED.lstrip("/")
+        return extended if extended.exists() else self.real(INSTALLED)
+
     def bin_dir(self, major: str) -> Path:
-        return self.real(f"/usr/lib/postgresql/{major}/bin")
+        return self.installed / major / "bin"
+
+    def programs(self, directory: str) -> Path:
+        """Resolve a ``bin_dir`` from the user's configuration."""
+        given = PurePosixPath(directory)
+        return self.installed / given.relative_to(INSTALLED) if given.is_relative_to(INSTALLED) else self.real(given)
 
     def sockets(self, port: int) -> Path:
         """Return the directory of PostgreSQL's Unix socket, which is always short enough."""

@@ -17,6 +17,7 @@ from pgherd_instance.config.configuration import Configured, configure, membersh
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.extensions import combine
 from pgherd_instance.main import certificates, layout, pause, reexec, user, volume_lock
 from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.journal import UNFINISHED
@@ -68,6 +69,7 @@ def main(_: Sequence[str]) -> int:
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
     volume_lock.hold(parse(os.environ).paths.data)
+    combine.provide(os.environ, parse(os.environ).paths)
     environment, observed = prepare()
     if settle(environment):
         observed = machine.observe(environment, encoding.candidates(environment))

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import psycopg
 from patroni.dcs import Cluster
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.config.environment import parse
 from pgherd_instance.data import disk_space, tablespaces
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.extensions.declared import declared
 from pgherd_instance.logical_upgrade import obstacles as logical_obstacles
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import obstacles, own_extensions, slots
@@ -37,6 +40,9 @@ def check(place: Place, store: Store, request: Journal, *, only: bool) -> None:
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
     conninfo = make_conninfo(**connection.local())
     _require_cluster(store, request, conninfo)
+    for extension in declared(os.environ, parse(os.environ).paths):
+        if problem := extension.problem(request.target):
+            raise Refused(f"{problem}. To fix: set an image with both versions in spec.extensions")
     share = run(place, [place.program(request.target, "pg_config"), "--sharedir"]).stdout.strip()
     if own_extensions.drop(conninfo, Path(share) / "extension"):
         (place.directory / own_extensions.NOTE).touch()

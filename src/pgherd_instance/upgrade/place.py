@@ -33,7 +33,7 @@ class Place:
 
     @classmethod
     def of(cls, environment: Environment) -> Place:
-        return cls(environment.paths.data, environment.paths.real("/usr/lib/postgresql"), environment.superuser)
+        return cls(environment.paths.data, environment.paths.installed, environment.superuser)
 
     @classmethod
     def configured(cls, patroni: Mapping[str, Any]) -> Place:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -39,7 +40,7 @@ def test_programs_are_relocated() -> None:
         pytest.skip("conda-forge has nothing for this kind of machine")
     told = subprocess.run([place / "bin/pg_config"], capture_output=True, text=True, check=True).stdout
     assert f"\nSHAREDIR = {place}/share\n" in told
-    assert f"--with-system-tzdata={place}/share/zoneinfo" in told
+    assert re.search(rf"--with-system-tzdata={re.escape(str(place))}/+share/zoneinfo", told)
     assert "placehold" not in told
     assert "--with-icu" in told
 

@@ -47,7 +47,7 @@ def check_postgresql(postgresql: Postgresql, config: OperatorConfiguration, *, c
     new: tuple[Fault, ...] = ()
     if not created:
         new = (*new_name_faults(postgresql.name), *_switched_off(postgresql, config), *_sources(postgresql))
-    return [*_roles(postgresql), *_containers(postgresql), *new, *_quantities(postgresql)]
+    return [*_roles(postgresql), *_containers(postgresql), *_extensions(postgresql), *new, *_quantities(postgresql)]
 
 
 def _roles(postgresql: Postgresql) -> Iterator[Fault]:
@@ -74,6 +74,15 @@ def _containers(postgresql: Postgresql) -> Iterator[Fault]:
             yield Fault(f"spec.sidecars[{index}].image", "is required", "name an image")
         if sidecar.name == DATABASE_CONTAINER:
             yield Fault(f"spec.sidecars[{index}].name", "is the name of the database container", "choose another one")
+
+
+def _extensions(postgresql: Postgresql) -> Iterator[Fault]:
+    taken = {container.get("name") for container in postgresql.spec.init_containers or ()}
+    for index, extension in enumerate(postgresql.spec.extensions or ()):
+        if extension.volume_name in taken:
+            problem = f"needs the name {extension.volume_name}, which another extension or an init container has"
+            yield Fault(f"spec.extensions[{index}].name", problem, "rename one of them", shown(extension.name))
+        taken.add(extension.volume_name)
 
 
 def _sources(postgresql: Postgresql) -> Iterator[Fault]:

@@ -23,6 +23,7 @@ from pgherd.api.manifest.embedded import (
     Toleration,
     TopologySpreadConstraint,
 )
+from pgherd.api.manifest.extensions import Extension
 from pgherd.api.manifest.fields import MaintenanceWindow, Roles
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import Patroni, Server, Tls
@@ -111,6 +112,8 @@ class PostgresqlSpec(ApiModel):
     """envFrom of the Postgres container, passed through."""
     export: Transfer | None = None
     """Move this cluster's databases to another PostgreSQL server while clients keep writing: `pgherd export`."""
+    extensions: list[Extension] | None = None
+    """Images with extensions that the database image lacks. A separate pod checks them before any member gets them."""
     fast_failover: bool | None = Field(default=None, alias="fastFailover")
     """With asynchronous replication, promote a replica as soon as the primary's pod is known to have stopped.
     Transactions that the replica has not received are lost. By default the pod has `ttl` seconds to return with all its

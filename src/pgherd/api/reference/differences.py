@@ -133,6 +133,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.extensions\b.*",
+        "not available: another extension needs another database image",
+        "available: extensions come in images of their own",
+        "users can add an extension and keep the standard image",
+        {},
+    ),
+    Difference(
         r"spec\.fastFailover",
         "not available",
         "available, off by default",

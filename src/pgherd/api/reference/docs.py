@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
@@ -171,7 +172,7 @@ def _value(name: str, node: Mapping[str, Any], path: str) -> Any:
         return EXAMPLES[name]
     if "enum" in node:
         return node["enum"][-1]
-    if "pattern" in node:
+    if "pattern" in node and not re.search(node["pattern"], "example"):
         return "100m" if "cpu" in path.lower() else "100Mi"
     kind = node.get("type")
     return {"string": "example", "boolean": True, "integer": max(node.get("minimum", 1), 1), "object": {}}.get(

@@ -30,7 +30,8 @@ IMAGES = {
     IMAGE: {
         "command": ["{python}", "-m", "pgherd_instance"],
         "programs": {
-            program: ["{python}", "-m", "pgherd_instance", program] for program in ("prove-backup", "read-archive")
+            program: ["{python}", "-m", "pgherd_instance", program]
+            for program in ("prove-backup", "read-archive", "check-extensions")
         },
         "packages": [{"kind": "postgresql", "major_from": {"env": ["PGVERSION"], "default": 18}}],
         "hosts": ["CLONE_HOST", "STANDBY_HOST"],

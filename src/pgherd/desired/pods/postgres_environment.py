@@ -20,8 +20,10 @@ from pgherd.desired.pods.environment import (
     user_variable,
     variable,
 )
+from pgherd.desired.pods.extensions import extensions_value
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.version import desired_version
+from pgherd.facts.extensions import VARIABLE as EXTENSIONS
 
 #: Mount path of the data volume, a constant of the image.
 DATA_PATH = "/home/postgres/pgdata"
@@ -63,6 +65,8 @@ def _operator_environment(ctx: Context) -> Environment:
         environment.append(variable("ENABLE_WAL_PATH_COMPAT", "true"))
     if config.enable_pgversion_env_var:
         environment.append(variable("PGVERSION", desired_version(ctx)))
+    if extensions := extensions_value(ctx):
+        environment.append(variable(EXTENSIONS, extensions))
     cluster_labels = dict(sorted(kubernetes.cluster_labels.items()))
     environment += [
         variable("KUBERNETES_LABELS", compact_json(cluster_labels)),

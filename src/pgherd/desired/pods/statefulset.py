@@ -14,6 +14,7 @@ from pgherd.desired.names import ServiceRole, service_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.affinity import pod_affinity, tolerations
 from pgherd.desired.pods.containers import PORTS, container_ports, grace_period
+from pgherd.desired.pods.extensions import extension_containers
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.resources import postgres_resources
 from pgherd.desired.pods.security import container_security, pod_security, taken_over_mark, with_security
@@ -70,7 +71,7 @@ def pod_template(ctx: Context) -> Manifest:
             "topologySpreadConstraints": without_nulls(spec.topology_spread_constraints or []),
             "schedulerName": spec.scheduler_name,
             "priorityClassName": spec.pod_priority_class_name or ctx.config.kubernetes.pod_priority_class_name,
-            "initContainers": _init_containers(ctx),
+            "initContainers": [*_init_containers(ctx), *extension_containers(ctx)],
             "containers": containers,
             "volumes": [*volumes.volumes, *user_list_volumes(ctx)],
         }

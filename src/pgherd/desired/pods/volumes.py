@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present, without_nulls
+from pgherd.desired.pods.extensions import extension_volumes
 from pgherd.desired.pods.postgres_environment import DATA_PATH
 from pgherd.desired.pods.security import is_restricted
 from pgherd.desired.pods.tls import certificates
@@ -61,9 +62,10 @@ def pod_volumes(ctx: Context) -> PodVolumes:
 
     :raises pgherd.errors.ManifestError: two different volumes have one name.
     """
-    placements = [*_memory_volumes(ctx), *_configured_secret(ctx)]
+    extensions = [Placement(volume, mount) for volume, mount in extension_volumes(ctx)]
+    placements = [*_memory_volumes(ctx), *_configured_secret(ctx), *extensions]
     skipped: list[Fault] = []
-    paths = {DATA_PATH: "the data volume"}
+    paths = {DATA_PATH: "the data volume"} | {one.mount["mountPath"]: "spec.extensions" for one in extensions}
     additional = [
         (f"spec.additionalVolumes[{index}].mountPath", placement)
         for index, placement in enumerate(_additional_volumes(ctx))

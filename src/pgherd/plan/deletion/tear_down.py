@@ -28,6 +28,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
+from pgherd.desired.extension_check import NAME_SUFFIX
 from pgherd.desired.names import (
     backup_job_names,
     critical_budget_name,
@@ -179,7 +180,7 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
         case "PersistentVolumeClaim":
             pattern = rf"pgdata-{mine}-\d+"
         case "Pod":
-            pattern = rf"{mine}-\d+"
+            pattern = rf"{mine}(-\d+|{NAME_SUFFIX})"
         case "Secret":
             pattern = rf"{_secret_pattern(patroni, config)}|{mine}-(pooler(-repl)?-u|certificate|authority)"
         case "Service" | "Endpoints" | "ConfigMap":

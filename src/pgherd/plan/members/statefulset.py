@@ -15,6 +15,7 @@ from pgherd.plan.apply import difference, is_foreign, taken_over_reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
+from pgherd.plan.members.extensions import CHECKING, why_unproven
 from pgherd.plan.members.hibernation import plan_mark
 from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
@@ -35,6 +36,9 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     current = cluster.observed.statefulset
     if current is not None and current.metadata.deleting:
         yield Wait(reason="the StatefulSet is being replaced", seconds=RECHECK)
+        return
+    if reason := why_unproven(cluster):
+        yield Blocked(NEW_TEMPLATE, reason, alarm=reason != CHECKING)
         return
     renews = current is not None and is_new_template(current, manifest)
     held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if renews else None

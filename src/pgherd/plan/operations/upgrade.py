@@ -22,6 +22,7 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import UpgradeReport, upgrades_by_script
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.operations.cutover import exchange_data, given_up, is_logical, take_over
 from pgherd.plan.operations.pod_job import (
     ASKED_AGAIN_AFTER,
@@ -128,6 +129,8 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending("the cluster is a standby until it is promoted", recheck=False)
     if kept := kept_already(cluster, "upgrade", newer_only=True):
         return failed(kept) if only_check else pending(kept, recheck=False)
+    if lacking := lacking_members(cluster.observed, cluster.context):
+        return pending(f"the rolling update for spec.extensions comes first: {', '.join(lacking)}")
     waits = not only_check and not is_logical(operation)
     held = held_until_window(cluster, "upgrade", "the upgrade") if waits else None
     if held is not None:

@@ -1,0 +1,54 @@
+"""The extension images that a pod has, and the nodes that can mount them as volumes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from pgherd.facts.pods import PodSpec
+from pgherd.facts.shared_objects import Node
+
+VARIABLE = "PGHERD_EXTENSIONS"
+"""Variable of the database container: ``spec.extensions`` as JSON."""
+VOLUME = "extended-postgresql"
+_KUBELET = (1, 33)
+_RUNTIMES = {"containerd": (2, 1), "cri-o": (1, 33), "localkube": (0, 0)}
+"""The first versions that support image volumes."""
+
+
+@dataclass(frozen=True)
+class Delivered:
+    """``extensions`` is the value of :data:`VARIABLE`. ``image`` is that of PostgreSQL."""
+
+    extensions: str = ""
+    image: str = ""
+    image_volumes: bool = False
+
+
+def delivered(spec: PodSpec) -> Delivered:
+    """Read the extensions of a database pod or its template."""
+    container = next((container for container in spec.containers if container.extensions), None)
+    if container is None:
+        return Delivered()
+    mounted = any(volume.image is not None and volume.name.startswith("extension-") for volume in spec.volumes)
+    return Delivered(container.extensions, container.image, mounted)
+
+
+def have_image_volumes(nodes: Iterable[Node]) -> bool:
+    """True if nodes are known, and all are new enough for image volumes. The feature may still be switched off."""
+    infos = [node.status.node_info for node in nodes]
+    for info in infos:
+        runtime, _, version = info.container_runtime_version.partition("://")
+        if (
+            runtime not in _RUNTIMES
+            or _version(version) < _RUNTIMES[runtime]
+            or _version(info.kubelet_version) < _KUBELET
+        ):
+            return False
+    return bool(infos)
+
+
+def _version(text: str) -> tuple[int, int]:
+    match = re.match(r"v?(\d+)\.(\d+)", text)
+    return (int(match[1]), int(match[2])) if match else (0, 0)

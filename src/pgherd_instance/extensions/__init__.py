@@ -1,0 +1,1 @@
+"""Extensions that come in images of their own (``spec.extensions``)."""

@@ -1,0 +1,190 @@
+CronJob/acid-demo-backup-proof:
+  apiVersion: batch/v1
+  kind: CronJob
+  metadata:
+    name: acid-demo-backup-proof
+    namespace: pg-demo
+    labels:
+      application: pgherd-backup-proof
+      cluster-name: acid-demo
+      team: acid
+  spec:
+    schedule: 0 5 * * *
+    concurrencyPolicy: Forbid
+    successfulJobsHistoryLimit: 1
+    failedJobsHistoryLimit: 1
+    jobTemplate:
+      metadata:
+        labels:
+          application: pgherd-backup-proof
+          cluster-name: acid-demo
+          team: acid
+      spec:
+        backoffLimit: 0
+        ttlSecondsAfterFinished: 3600
+        template:
+          metadata:
+            labels:
+              application: pgherd-backup-proof
+              cluster-name: acid-demo
+              team: acid
+          spec:
+            restartPolicy: Never
+            serviceAccountName: postgres-pod
+            initContainers:
+            - name: extension-pg-ivm
+              image: pg-ivm:1
+              command:
+              - sh
+              - -c
+              - "set -e\nrm -rf /pgherd-extension/usr\nfor tree in /usr/lib /usr/share; do\n  mkdir -p /pgherd-extension$tree\n  if [ -d $tree/postgresql ]; then cp -RL $tree/postgresql /pgherd-extension$tree; fi\ndone\nchmod -R a+rX,u+w /pgherd-extension/usr\n"
+              resources:
+                requests:
+                  cpu: 1/10
+                  memory: '67108864'
+                limits:
+                  cpu: 1/10
+                  memory: '67108864'
+              terminationMessagePolicy: FallbackToLogsOnError
+              volumeMounts:
+              - name: extension-pg-ivm
+                mountPath: /pgherd-extension
+            containers:
+            - name: backup-proof
+              image: ghcr.io/zalando/spilo-18:4.1-p2
+              command:
+              - prove-backup
+              env:
+              - name: DCS_ENABLE_KUBERNETES_API
+                value: 'true'
+              - name: HUMAN_ROLE
+                value: zalandos
+              - name: KUBERNETES_BOOTSTRAP_LABELS
+                value: '{"critical-operation":"true"}'
+              - name: KUBERNETES_LABELS
+                value: '{"application":"spilo"}'
+              - name: KUBERNETES_ROLE_LABEL
+                value: spilo-role
+              - name: KUBERNETES_SCOPE_LABEL
+                value: cluster-name
+              - name: KUBERNETES_USE_CONFIGMAPS
+                value: 'true'
+              - name: PAM_OAUTH2
+                value: https://info.example.com/oauth2/tokeninfo?access_token= uid realm=/employees
+              - name: PGHERD_EXTENSIONS
+                value: '[{"name":"pg_ivm","image":"pg-ivm:1","preload":["pg_ivm"]}]'
+              - name: PGPASSWORD_STANDBY
+                valueFrom:
+                  secretKeyRef:
+                    name: standby.acid-demo.credentials.postgresql.acid.zalan.do
+                    key: password
+              - name: PGPASSWORD_SUPERUSER
+                valueFrom:
+                  secretKeyRef:
+                    name: postgres.acid-demo.credentials.postgresql.acid.zalan.do
+                    key: password
+              - name: PGROOT
+                value: /home/postgres/pgdata/pgroot
+              - name: PGUSER_STANDBY
+                value: standby
+              - name: PGUSER_SUPERUSER
+                value: postgres
+              - name: PGVERSION
+                value: '18'
+              - name: POD_IP
+                valueFrom:
+                  fieldRef:
+                    fieldPath: status.podIP
+              - name: POD_NAMESPACE
+                valueFrom:
+                  fieldRef:
+                    fieldPath: metadata.namespace
+              - name: SCOPE
+                value: acid-demo
+              resources:
+                requests:
+                  cpu: 1/10
+                  memory: '104857600'
+                limits:
+                  cpu: '1'
+                  memory: '524288000'
+              volumeMounts:
+              - name: dshm
+                mountPath: /dev/shm
+              - name: pgdata
+                mountPath: /home/postgres/pgdata
+              - name: extension-pg-ivm
+                mountPath: /opt/extensions/pg_ivm
+                readOnly: true
+              - name: extended-postgresql
+                mountPath: /opt/postgresql
+              securityContext:
+                privileged: false
+                allowPrivilegeEscalation: true
+                readOnlyRootFilesystem: false
+            volumes:
+            - name: pgdata
+              ephemeral:
+                volumeClaimTemplate:
+                  spec:
+                    accessModes:
+                    - ReadWriteOnce
+                    volumeMode: Filesystem
+                    resources:
+                      requests:
+                        storage: 5Gi
+            - name: dshm
+              emptyDir:
+                medium: Memory
+            - name: extension-pg-ivm
+              emptyDir: {}
+            - name: extended-postgresql
+              emptyDir: {}
+            securityContext: {}
+StatefulSet/acid-demo:
+  spec:
+    template:
+      spec:
+        initContainers:
+        - name: extension-pg-ivm
+          image: pg-ivm:1
+          command:
+          - sh
+          - -c
+          - "set -e\nrm -rf /pgherd-extension/usr\nfor tree in /usr/lib /usr/share; do\n  mkdir -p /pgherd-extension$tree\n  if [ -d $tree/postgresql ]; then cp -RL $tree/postgresql /pgherd-extension$tree; fi\ndone\nchmod -R a+rX,u+w /pgherd-extension/usr\n"
+          resources:
+            requests:
+              cpu: 1/10
+              memory: '67108864'
+            limits:
+              cpu: 1/10
+              memory: '67108864'
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+          - name: extension-pg-ivm
+            mountPath: /pgherd-extension
+        containers:
+          postgres:
+            env:
+              PGHERD_EXTENSIONS:
+                name: PGHERD_EXTENSIONS
+                value: '[{"name":"pg_ivm","image":"pg-ivm:1","preload":["pg_ivm"]}]'
+            volumeMounts:
+              /opt/extensions/pg_ivm:
+                name: extension-pg-ivm
+                mountPath: /opt/extensions/pg_ivm
+                readOnly: true
+              /opt/postgresql:
+                name: extended-postgresql
+                mountPath: /opt/postgresql
+        volumes:
+          order:
+          - dshm
+          - extension-pg-ivm
+          - extended-postgresql
+          extension-pg-ivm:
+            name: extension-pg-ivm
+            emptyDir: {}
+          extended-postgresql:
+            name: extended-postgresql
+            emptyDir: {}
