@@ -1,8 +1,9 @@
-"""An extension image is checked, reaches the members, and survives an upgrade and a clone."""
+"""An extension image is checked, reaches the members, and survives an upgrade, a clone and a restore."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import datetime
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from clusters import Cluster
 from comparison import compared
 from extension_images import NAME, QUERY, write_image
 from localkube_platform import LocalkubePlatform
-from platforms import eventually
+from platforms import eventually, platform
 
 pytestmark = [
     pytest.mark.cluster,
@@ -53,3 +54,23 @@ def test_the_life_of_an_extension(shared: LocalkubePlatform, new_cluster: Callab
     for one in (cluster, clone):
         assert one.ask("SELECT span::text FROM spans") == "1 .. 3"
         assert NAME in one.ask("SHOW shared_preload_libraries").split(",")
+
+
+@pytest.mark.timeout(1800)
+def test_a_restored_cluster_has_the_extension() -> None:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as made:
+        made.operator.start()
+        write_image(made.home / f"images/{NAME}:18", 18)
+        with compared(made, Cluster(made.api, "acid-spans"), numberOfInstances=1, **using("18")) as comparison:
+            cluster = comparison.cluster
+            with cluster.connect() as session:
+                session.execute(f"CREATE EXTENSION {NAME}; CREATE TABLE spans AS SELECT '1 .. 3'::seg AS span")
+            eventually(lambda: cluster.condition("Archiving").get("status") == "True", "WAL is archived")
+            done = comparison.command("backup", cluster.name, "--yes")
+            assert done.returncode == 0, done.stderr
+            cluster.ask("SELECT pg_sleep(1), txid_current()")
+            now: datetime = cluster.ask("SELECT clock_timestamp()")
+            cluster.ask("SELECT txid_current()")
+            done = comparison.command("restore", cluster.name, "--at", now.isoformat(), "--as", "acid-copy", "--yes")
+            assert done.returncode == 0, done.stderr
+        assert Cluster(made.api, "acid-copy").ask("SELECT span::text FROM spans") == "1 .. 3"
