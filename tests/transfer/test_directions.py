@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from pgherd_instance.transfer import cleanup, switch
+from pgherd_instance.transfer.definitions import Definitions
 from pgherd_instance.transfer.main import compared
 from postgresql_server import Server
 from transfer.servers import Move, Shop, managed, new_shop, run, traces
@@ -34,6 +36,20 @@ def test_the_way_back_keeps_the_rows_of_both_sides(service: Server, local: Serve
     assert traces(service, shop) == []
     assert traces(local, shop) == [move.request.name, "read-only"]
     assert run(local, "postgres", "SELECT rolname FROM pg_roles WHERE rolname ~ '^pgherd'") == []
+
+
+def test_a_return_ends_although_its_cleanup_was_interrupted(service: Server, local: Server, directory: Path) -> None:
+    shop = new_shop(service)
+    move = Move.of(local, service, directory, shop, way_back=True)
+    move.reach("switched", stage="switch")
+    (link,) = move.transfer().links()
+    switch.back([link], [Definitions()])
+    switch.settle([link.back], switch.RETURNED)
+    link.close()
+    cleanup.clean(link.source.server)
+    assert "with every row" in move.reach("done", stage="back")
+    assert traces(service, shop) == []
+    assert traces(local, shop) == [move.request.name, "read-only"]
 
 
 def test_a_new_table_ends_the_way_back(service: Server, local: Server, directory: Path) -> None:

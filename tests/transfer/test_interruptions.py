@@ -35,7 +35,7 @@ while True:
 def killed_until(move: Move, goal: str, after: str, **changes: object) -> int:
     """Kill workers a random time after they report ``after``, until one reaches the goal. Return the kills."""
     patience = 0.05
-    for kills in range(1000):
+    for kills in range(18):
         command = [sys.executable, "-c", WORKER]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as worker:
             assert worker.stdin is not None

@@ -101,23 +101,26 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
 
 def settle(links: Sequence[Link], stage: str) -> None:
     """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable."""
+
+    def is_behind(database: Database) -> bool:
+        # A database without a state has been cleaned up already.
+        return database.has_state() and database.get("settled") != stage
+
+    opening = [link.target for link in links if is_behind(link.target)]
+    for target in opening:
+        target.put("stage", stage)
+    for target in opening:
+        replication.unsubscribe(target)
+        fence.open_(target)
     for link in links:
-        if link.target.get("settled") != stage:
-            link.target.put("stage", stage)
-    for link in links:
-        if link.target.get("settled") != stage:
-            replication.unsubscribe(link.target)
-            fence.open_(link.target)
-    for link in links:
-        # A source without a state has been cleaned up already.
-        if link.source.has_state() and link.source.get("settled") != stage:
+        if is_behind(link.source):
             fence.close(link.source)  # again, in case a failover has lost it
             link.source.put("stage", stage)
             replication.enable(link.back)
             replication.unpublish(link.source)
             link.source.put("settled", stage)
-        if link.target.get("settled") != stage:
-            link.target.put("settled", stage)
+    for target in opening:
+        target.put("settled", stage)
 
 
 def undo(link: Link) -> None:

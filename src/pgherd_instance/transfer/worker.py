@@ -120,7 +120,7 @@ class Worker:
         if wanted == "end":
             return self._end(Report("cancelled", f"cancelled; {transfer.source} is as before, and the copy is dropped"))
         if wanted in ("confirm", "back") and not any(link.target.has_state() for link in links):
-            return Report("done", f"there is nothing to {'confirm' if wanted == 'confirm' else 'return from'}")
+            return self._end(Report("done", "nothing is left to move or to clean up"))
         return self._before_switch(links)
 
     def _links(self) -> list[Link]:
