@@ -500,10 +500,12 @@ spec:
                 properties: &id002
                   secretName:
                     type: string
+                    pattern: ^[a-z0-9][-.a-z0-9]*$
                     description: 'Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`.
                       Keep it until the operation has ended.'
                   address:
                     type: string
+                    pattern: ^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$
                     description: '`HOST:PORT` at which the other server reaches this cluster''s primary. An export needs it,
                       and so does the way back of an import.'
                   databases:

@@ -178,7 +178,7 @@ spec:
   export:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
-    secretName: "example"
+    secretName: "new-server"
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
     address: "db.example.org:5432"
@@ -236,7 +236,7 @@ spec:
   import:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
-    secretName: "example"
+    secretName: "old-server"
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
     address: "db.example.org:5432"

@@ -2,26 +2,35 @@
 
 from __future__ import annotations
 
-import re
-from typing import Literal, Self
+from typing import Annotated, Literal
 
-from pydantic import Field, model_validator
+from pydantic import AfterValidator, Field
 
-from pgherd.api.base import ApiModel
-from pgherd.api.faults import problem
-from pgherd.api.types import WalAmount
+from pgherd.api.base import ApiModel, Schema
+from pgherd.api.types import WalAmount, matching
 
-ADDRESS = re.compile(r"[^\s/@]+:[0-9]{1,5}")
+P_ADDRESS = r"^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$"
+P_SECRET = r"^[a-z0-9][-.a-z0-9]*$"
+Address = Annotated[
+    str,
+    AfterValidator(matching(P_ADDRESS, "HOST:PORT", "write it like db.example.org:5432")),
+    Schema({"pattern": P_ADDRESS}),
+]
+SecretName = Annotated[
+    str,
+    AfterValidator(matching(P_SECRET, "the name of a Secret", "name a Secret in this namespace")),
+    Schema({"pattern": P_SECRET}),
+]
 
 
 class Transfer(ApiModel):
     """Moves running databases. Removing the section cancels the move before the switch, and confirms it afterwards."""
 
-    secret_name: str = Field(alias="secretName", min_length=1)
+    secret_name: SecretName = Field(alias="secretName")
     """Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it
     until the operation has ended.
     """
-    address: str | None = None
+    address: Address | None = None
     """`HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so does the way
     back of an import.
     """
@@ -43,9 +52,3 @@ class Transfer(ApiModel):
     """
     way_back: bool | None = Field(default=None, alias="wayBack")
     """Replicate to the source after the switch, so that `back` loses no row."""
-
-    @model_validator(mode="after")
-    def _address_has_a_port(self) -> Self:
-        if self.address is not None and not ADDRESS.fullmatch(self.address):
-            raise problem("address is not HOST:PORT", "write it like db.example.org:5432")
-        return self
