@@ -29,7 +29,7 @@ from pgherd.controllers.configuration import ConfigurationSource, load_configura
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import ManifestError
 from pgherd.kube.informer import Timing
-from pgherd.kube.resources import LEASES, OPERATOR_CONFIGURATIONS, PODS, POSTGRESQLS
+from pgherd.kube.resources import CONFIG_MAPS, LEASES, NAMESPACES, OPERATOR_CONFIGURATIONS, PODS, POSTGRESQLS
 from pgherd.logs import set_up
 from pgherd.main import owned_by
 from pgherd.zalando import go_flags
@@ -238,6 +238,18 @@ async def test_config_show_lists_the_overrides_of_the_operator(
     assert overridden_ == {"teams_api.enable_teams_api": False, "kubernetes.watched_namespace": "default"}
     assert "Pod/postgres-operator-abc" in told["source"]
     assert any("SCALYR_API_KEY" in remark for remark in told["remarks"])
+
+
+async def test_the_configmap_of_the_running_operator_is_found(server: Server) -> None:
+    kube, named = server.kube, {"name": "pgherd", "namespace": "system"}
+    await kube.create(NAMESPACES, {"metadata": {"name": "system"}})
+    container = {"name": "operator", "image": "pgherd", "env": [{"name": "CONFIG_MAP_NAME", "value": "pgherd"}]}
+    await kube.create(PODS, {"metadata": named, "spec": {"containers": [container]}})
+    await kube.create(LEASES, {"metadata": named, "spec": {"holderIdentity": "pgherd_1_ab"}})
+    async with server.invocation.session() as session:
+        assert (await of_cluster(session)).obj is None, "the ConfigMap does not exist yet"
+        await kube.create(CONFIG_MAPS, {"metadata": named, "data": {"docker_image": "own/postgres:1"}})
+        assert (await of_cluster(session)).config.docker_image == "own/postgres:1"
 
 
 async def test_a_plan_uses_the_startup_options_of_the_responsible_operator(server: Server) -> None:

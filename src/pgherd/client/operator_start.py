@@ -23,12 +23,13 @@ class Start:
     """Startup settings.
 
     ``overrides`` maps option paths to values and may contain credentials. ``remarks`` lists overrides whose values
-    cannot be read.
+    cannot be read. ``config_map`` is ``NAMESPACE/NAME`` if the configuration is in a ConfigMap.
     """
 
     pod: str = ""
     overrides: Mapping[str, Any] = field(default_factory=dict, repr=False)
     remarks: tuple[str, ...] = ()
+    config_map: str = ""
 
 
 async def start_of_operator(session: Session, namespace: str, controller_id: str) -> Start:
@@ -43,6 +44,23 @@ async def start_of_operator(session: Session, namespace: str, controller_id: str
     except (Forbidden, NotFound):
         return Start()
     return start_of(pod)
+
+
+async def config_map_of_operator(session: Session, controller_id: str) -> str:
+    """``NAMESPACE/NAME`` of the ConfigMap that configures the operator. Empty if it has none, or is not visible.
+
+    The operator is the one in the session's namespace, or else the only one with this ID.
+    """
+    from pgherd.kube.election import lease_name
+    from pgherd.kube.reader import Selection
+    from pgherd.kube.resources import LEASES
+
+    try:
+        leases = await session.kube.list(LEASES, Selection(fields=f"metadata.name={lease_name(controller_id)}"))
+    except (Forbidden, NotFound):
+        leases = []
+    namespace = leases[0].metadata.namespace if len(leases) == 1 else session.namespace
+    return (await start_of_operator(session, namespace, controller_id)).config_map
 
 
 async def _holder(session: Session, namespace: str, controller_id: str) -> str:
@@ -75,8 +93,12 @@ def start_of(pod: Mapping[str, Any]) -> Start:
                 environment[name] = value
             elif name in ours and ours[name].option:
                 hidden.append(f"{ours[name].option}: the operator takes it from {name}, whose value is not shown here")
-    name = str((pod.get("metadata") or {}).get("name") or "")
-    return Start(name, overrides(environment, switches(words)), tuple(hidden))
+    metadata = pod.get("metadata") or {}
+    config_map = "" if environment.get("POSTGRES_OPERATOR_CONFIGURATION_OBJECT") else environment.get("CONFIG_MAP_NAME")
+    if config_map and "/" not in config_map:
+        config_map = f"{environment.get('OPERATOR_NAMESPACE') or metadata.get('namespace')}/{config_map}"
+    name = str(metadata.get("name") or "")
+    return Start(name, overrides(environment, switches(words)), tuple(hidden), config_map or "")
 
 
 def _value(entry: Mapping[str, Any], pod: Mapping[str, Any]) -> str | None:

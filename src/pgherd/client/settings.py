@@ -110,8 +110,8 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "")
     """Load the live configuration: the one at ``place`` (NAMESPACE/NAME), or the only OperatorConfiguration.
 
     If there are several, the one in the session's namespace is used, since each operator then has its own namespace.
-    ``configmap/NAMESPACE/NAME`` names a ConfigMap. ``controller_id`` selects the operator whose overrides apply. Raises
-    PgherdError if the choice is ambiguous.
+    If there is none, the running operator's ConfigMap is used. ``configmap/NAMESPACE/NAME`` names a ConfigMap.
+    ``controller_id`` selects the operator whose overrides apply. Raises PgherdError if the choice is ambiguous.
     """
     from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref
 
@@ -131,9 +131,9 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "")
     try:
         configurations = await session.kube.list(resource_there)
     except (Forbidden, NotFound) as error:
-        return defaults(str(error))
+        return await _of_config_map(session, controller_id, str(error))
     if not configurations:
-        return defaults("there is no OperatorConfiguration")
+        return await _of_config_map(session, controller_id, "there is no OperatorConfiguration")
     if len(configurations) > 1:
         own = [one for one in configurations if one["metadata"]["namespace"] == session.namespace]
         configurations = own if len(own) == 1 else configurations
@@ -143,6 +143,17 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "")
     configuration = {"kind": KIND, **configurations[0]}
     source = f"{KIND} {_name(configuration)}"
     return await _as_started(session, Settings(parse(configuration, ""), source, configuration), controller_id)
+
+
+async def _of_config_map(session: Session, controller_id: str, reason: str) -> Settings:
+    """Load the ConfigMap that the running operator uses. Without one, return the defaults and the ``reason``."""
+    from pgherd.client.operator_start import config_map_of_operator
+
+    name = await config_map_of_operator(session, controller_id)
+    try:
+        return await of_cluster(session, f"configmap/{name}", controller_id) if name else defaults(reason)
+    except (Forbidden, NotFound) as error:
+        return defaults(str(error))
 
 
 async def _as_started(session: Session, settings: Settings, controller_id: str) -> Settings:
