@@ -111,7 +111,7 @@ autovacuum_analyze_score_weight autovacuum_freeze_score_weight autovacuum_max_pa
 autovacuum_multixact_freeze_score_weight autovacuum_vacuum_insert_score_weight autovacuum_vacuum_score_weight
 debug_print_raw_parse enable_eager_aggregate hosts_file io_max_workers io_min_workers io_worker_idle_timeout
 io_worker_launch_interval log_autoanalyze_min_duration max_repack_replication_slots min_eager_agg_group_size
-password_expiration_warning_threshold ssl_sni timing_clock_source wal_sender_shutdown_timeout
+password_expiration_warning_threshold ssl_sni timing_clock_source wal_sender_shutdown_timeout file_extend_method
 """
 
 SWITCH, SIZE, TIME, NUMBER, OTHER = "a switch", "an amount of memory or storage", "a time", "a number", "a text"
@@ -124,7 +124,7 @@ KINDS: Mapping[str, str] = {
 OF_RECOVERY = frozenset(_OF_RECOVERY.split())
 """Recovery parameters, which Patroni sets regardless of the manifest."""
 UNCHECKED = frozenset(_NEWER_THAN_PATRONI.split())
-"""Parameters of PostgreSQL 19. Patroni has no rules for them, and passes them on if the server has them."""
+"""Recent parameters, mostly of 19. Patroni has no rules for them, and passes them on if the server has them."""
 
 _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
