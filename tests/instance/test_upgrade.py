@@ -21,6 +21,7 @@ from localkube.node.packages import MAJORS, PREVIEWS
 from localkube.node.sandbox import Sandbox
 from pgherd_instance.upgrade import finish
 from postgresql_server import binaries
+from system_processes import signal_all
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
@@ -142,10 +143,10 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
     # The leader stops last. The position of its data must not make the kept data look like a lagging replica.
     (checkpointer,) = first.running("checkpointer")
-    os.kill(checkpointer, signal.SIGSTOP)
+    signal_all([checkpointer], signal.SIGSTOP)
     pods.api.call("PATCH", f"configmaps/{scope}-config", annotations)
     wait("the keeper runs on its previous data", lambda: version(third) == SOURCE, *made)
-    os.kill(checkpointer, signal.SIGCONT)
+    signal_all([checkpointer], signal.SIGCONT)
     wait("the previous version serves", lambda: serves(third, SOURCE), *made)
     assert "keeping the leader key" not in first.log().rpartition("system ID mismatch")[2]
     assert "failsafe" not in pods.api.call("GET", f"configmaps/{scope}-leader")["metadata"]["annotations"]
