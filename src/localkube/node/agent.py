@@ -114,7 +114,7 @@ class Agent:
         over = options.previous
 
         def ended() -> bool:
-            return over or source.restarts != restarts or not source.running
+            return over or source.restarts != restarts or not source.is_started
 
         async for chunk in logs.read(log, options, ended):
             yield chunk

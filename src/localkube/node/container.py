@@ -89,6 +89,11 @@ class Container:
     def running(self) -> bool:
         return "running" in self.state
 
+    @property
+    def is_started(self) -> bool:
+        """True from the start of its process to its end. It can write to its log before it counts as running."""
+        return bool(self._record.started)
+
     def status(self) -> Object:
         image = self.spec.get("image", "")
         identity = {"containerID": f"localkube://{self._record.id}"} if self._record.id else {}
