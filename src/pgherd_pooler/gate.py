@@ -26,10 +26,11 @@ import signal
 import threading
 import time
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from urllib.parse import parse_qsl, urlsplit
 
 from pgherd_pooler.configuration import SettingError, pool_mode
+from pgherd_pooler.listener import Listener
 from pgherd_pooler.pgbouncer import PgBouncer
 from pgherd_pooler.server import State
 
@@ -100,15 +101,14 @@ class Gate:
                 self.pgbouncer.send(signal.SIGUSR2)
 
 
-def serve(gate: Gate, address: tuple[str, int], password: str) -> ThreadingHTTPServer:
+def serve(gate: Gate, address: tuple[str, int], password: str) -> Listener:
     """Serve in a background thread. Raises OSError if the port is in use."""
 
     class Bound(_Handler):
         pass
 
     Bound.gate, Bound.password, Bound.nonces = gate, password.encode(), {}
-    server = ThreadingHTTPServer(address, Bound)
-    server.daemon_threads = True
+    server = Listener(address, Bound)
     threading.Thread(target=server.serve_forever, name="gate", daemon=True).start()
     return server
 

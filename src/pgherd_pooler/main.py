@@ -45,10 +45,10 @@ def main(environment: Mapping[str, str]) -> int:
     pgbouncer = PgBouncer(environment, certificates(environment, private_directory(environment)))
     if not await_server(pgbouncer):
         return 0
-    # The gate opens first, because the operator looks for it as soon as the pod is ready.
+    # PgBouncer starts last. It makes the pod ready, and then the operator and Prometheus expect the other ports.
     open_gate(pgbouncer)
-    pgbouncer.start()
     start_reporting(pgbouncer)
+    pgbouncer.start()
     return supervise(pgbouncer)
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator, Sequence
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 
 from pgherd_pooler.console import Row, show
+from pgherd_pooler.listener import Listener
 
 PORT = 8080
 """The network policy opens this port, as for the database pods."""
@@ -53,7 +54,7 @@ def serve(sockets: Sequence[str], port: str, address: tuple[str, int]) -> None:
         def log_message(self, *_: object) -> None:
             """Log nothing: scrapes would flood the pod's log."""
 
-    server = ThreadingHTTPServer(address, Handler)
+    server = Listener(address, Handler)
     threading.Thread(target=server.serve_forever, args=(3600,), name="metrics", daemon=True).start()
 
 

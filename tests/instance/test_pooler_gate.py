@@ -6,11 +6,13 @@ import contextlib
 import functools
 import os
 import signal
+import socket
 import threading
 import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 import psycopg
@@ -21,6 +23,7 @@ from instance.pods import free_address
 from pgherd_pooler import console
 from pgherd_pooler.configuration import whole_cpus
 from pgherd_pooler.gate import PORT
+from pgherd_pooler.listener import Listener
 from pooler_pod import PASSWORD, SETUP, ask_gate, pooler_pod
 from postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
 
@@ -116,6 +119,12 @@ def test_metrics_add_up_all_processes(pooler: int) -> None:
     assert {"pgbouncer_stats_totals_sent_bytes_total", "pgbouncer_stats_sent_bytes_total"} <= {s.name for s in samples}
     assert values["pgbouncer_pools_client_active_connections"] >= 6
     assert values["pgbouncer_config_max_client_connections"] == 10000
+
+
+def test_its_ports_open_without_a_name_lookup(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(socket, "gethostbyaddr", lambda host: pytest.fail(f"{host} was looked up"))
+    with Listener((HOST, 0), BaseHTTPRequestHandler) as listener:
+        socket.create_connection(listener.server_address, 60).close()
 
 
 def test_it_opens_by_itself(pooler: int) -> None:

@@ -1,8 +1,10 @@
-"""Saves about half a second when PostgreSQL starts.
+"""Removes two delays from the start of a member.
+
+Patroni's HTTP server looks up a name for its address, and never uses it. That takes seconds if DNS is slow.
 
 Patroni starts PostgreSQL through a new interpreter, so that the postmaster is not its child. That interpreter
-imports all of Patroni for one function, while the database is down. Our replacement is in this module, which imports
-almost nothing.
+imports all of Patroni for one function, which keeps the database down for half a second. Our replacement is in this
+module, which imports almost nothing.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import os
 import subprocess
 from collections.abc import Mapping, Sequence
 from multiprocessing.connection import Connection
+from socketserver import TCPServer
 
 logger = logging.getLogger(__name__)
 
@@ -22,8 +25,10 @@ OOM_MARGIN = 200
 
 def install() -> None:
     """Patch Patroni."""
+    from patroni.api import RestApiServer
     from patroni.postgresql import postmaster
 
+    RestApiServer.server_bind = TCPServer.server_bind
     assert callable(postmaster.pg_ctl_start)
     postmaster.pg_ctl_start = start_postmaster
 
