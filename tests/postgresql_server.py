@@ -72,13 +72,14 @@ def running_server(
     tls: bool = False,
     standby: bool = False,
     login: str = "scram-sha-256",
+    programs: Path | None = None,
 ) -> Iterator[Server]:
     """Run a new server of that major version, with password logins only.
 
     ``tls`` adds a self-signed certificate. ``standby`` starts it in recovery, without a primary. ``login`` is the
-    pg_hba method. ``md5`` accepts both kinds of verifier, as the image does.
+    pg_hba method. ``md5`` accepts both kinds of verifier, as the image does. ``programs`` is another installation.
     """
-    programs = binaries(major) / "bin"
+    programs = programs or binaries(major) / "bin"
     # pytest's own folder is not accessible to other users.
     folder = scratch_folder("pgherd-postgresql-")
     try:
