@@ -1,7 +1,10 @@
-"""An extension image is checked, reaches the members, and survives an upgrade, a clone and a restore."""
+"""An extension image is checked, reaches the members, and survives upgrades, rollbacks, a clone and a restore."""
 
 from __future__ import annotations
 
+import json
+import subprocess
+import sys
 from collections.abc import Callable
 from datetime import datetime
 from typing import Any
@@ -57,8 +60,51 @@ def test_the_life_of_an_extension(shared: LocalkubePlatform, new_cluster: Callab
 
 
 @pytest.mark.timeout(1800)
-def test_a_restored_cluster_has_the_extension() -> None:
-    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as made:
+@pytest.mark.parametrize(("strategy", "members"), [("in-place", 2), ("logical", 1)])
+def test_an_extension_stays_until_no_data_needs_it(
+    shared: LocalkubePlatform, new_cluster: Callable[[], Cluster], strategy: str, members: int
+) -> None:
+    write_image(shared.home / f"images/{NAME}:{strategy}", 17, 18)
+    server = {"version": "17", "parameters": {"wal_level": "logical"}}
+    cluster = new_cluster().create(numberOfInstances=members, postgresql=server, **using(strategy))
+    cluster.wait_settled(members=members)
+
+    def upgrade(version: str, *words: str) -> None:
+        where = ["--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
+        subprocess.run(
+            [sys.executable, "-m", "pgherd.cli", *where, "upgrade", cluster.name, *words, "--yes"], check=True
+        )
+        eventually(lambda: cluster.ask("SHOW server_version").startswith(version), f"{version} runs")
+
+    def held(reason: str) -> None:
+        eventually(lambda: reason in cluster.condition("Progressing").get("message", ""), reason)
+
+    with cluster.connect() as session:
+        session.execute(f"CREATE EXTENSION {NAME}; CREATE TABLE spans (id int PRIMARY KEY, span seg)")
+        session.execute("INSERT INTO spans VALUES (1, '1 .. 3')")
+    uids = cluster.uids()
+    cluster.change(extensions=None)
+    held(f"database postgres has the extension {NAME}. To fix")
+
+    upgrade("18", "--to", "18", "--strategy", strategy)
+    assert cluster.ask("INSERT INTO spans VALUES (2, '2 .. 4') RETURNING id") == 2
+    upgrade("17", "--back")
+    kept = ["1 .. 3", "2 .. 4"] if strategy == "logical" else ["1 .. 3"]
+    assert cluster.ask("SELECT array_agg(span::text ORDER BY id) FROM spans") == kept
+
+    cluster.change(postgresql=server)
+    with cluster.connect() as session:
+        session.execute(f"DROP EXTENSION {NAME} CASCADE")
+    held("the data kept for a rollback may use it")
+    assert cluster.uids() == uids
+    upgrade("17", "--confirm")
+    eventually(lambda: not set(cluster.uids().values()) & set(uids.values()) and cluster.settled(), "new pods")
+    assert cluster.ask(f"SELECT count(*) FROM pg_available_extensions WHERE name = '{NAME}'") == 0
+
+
+@pytest.mark.timeout(1800)
+def test_a_restored_cluster_and_a_backup_proof_have_the_extension() -> None:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}, "backup_proof_schedule": "* * * * *"}) as made:
         made.operator.start()
         write_image(made.home / f"images/{NAME}:18", 18)
         with compared(made, Cluster(made.api, "acid-spans"), numberOfInstances=1, **using("18")) as comparison:
@@ -68,9 +114,16 @@ def test_a_restored_cluster_has_the_extension() -> None:
             eventually(lambda: cluster.condition("Archiving").get("status") == "True", "WAL is archived")
             done = comparison.command("backup", cluster.name, "--yes")
             assert done.returncode == 0, done.stderr
-            cluster.ask("SELECT pg_sleep(1), txid_current()")
-            now: datetime = cluster.ask("SELECT clock_timestamp()")
+
+            def restorable_now() -> datetime | None:
+                windows = json.loads(comparison.command("backups", cluster.name, "-o", "json").stdout)["restorable"]
+                clock: datetime = cluster.ask("SELECT clock_timestamp()")
+                return clock if windows and datetime.fromisoformat(windows[-1]["start"]) < clock else None
+
+            now = eventually(restorable_now, "the recovery window has begun")
             cluster.ask("SELECT txid_current()")
             done = comparison.command("restore", cluster.name, "--at", now.isoformat(), "--as", "acid-copy", "--yes")
             assert done.returncode == 0, done.stderr
         assert Cluster(made.api, "acid-copy").ask("SELECT span::text FROM spans") == "1 .. 3"
+        cluster.change(enableBackupProof=True)
+        eventually(lambda: cluster.condition("BackupProved").get("status") == "True", "the backup is proved")

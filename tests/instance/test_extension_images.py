@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shutil
 import subprocess
@@ -9,16 +10,19 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from extension_images import NAME, write_image
 from localkube.node.packages import MAJORS
 from localkube.node.sandbox import probe
+from pgherd.api.manifest.extensions import Extension
+from pgherd.observe.extension_uses import used_extensions
 from pgherd_instance.config import machine
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
 from pgherd_instance.extensions.combine import provide
-from postgresql_server import binaries
+from postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 
 
 @pytest.fixture
@@ -94,6 +98,52 @@ def test_a_member_starts_without_an_extension_that_lacks_its_version(root: Path)
     assert (programs / "postgres").resolve() == (binaries(18) / "bin/postgres").resolve()
     assert NAME not in libraries
     assert f"spec.extensions: {NAME} is missing for this version; not preloaded" in notes
+
+
+USES = {
+    "CREATE EXTENSION extra": ("DROP EXTENSION extra", "database shop has the extension extra"),
+    "CREATE FUNCTION f(internal) RETURNS real LANGUAGE c AS '$libdir/extra.so', 'seg_size'": (
+        "DROP FUNCTION f",
+        "function f in database shop needs the library extra",
+    ),
+    "ALTER ROLE app IN DATABASE shop SET session_preload_libraries = auto_explain, extra": (
+        "ALTER ROLE app IN DATABASE shop RESET ALL",
+        "session_preload_libraries of role app in database shop needs the library extra",
+    ),
+    "ALTER SYSTEM SET shared_preload_libraries = extra": (
+        "ALTER SYSTEM RESET ALL",
+        "ALTER SYSTEM SET shared_preload_libraries needs the library extra",
+    ),
+}
+"""Statement → its reverse, and the reason that the user gets in between."""
+
+
+def test_the_operator_finds_each_use_of_a_removed_image(root: Path) -> None:
+    write_image(image(root), 18)
+    root.chmod(0o755)
+    programs, _, _ = started(pod(root, 18))
+    with running_server(18, {"shared_preload_libraries": NAME}, programs=programs) as server:
+
+        def reason(preload: tuple[str, ...] = (NAME,), parameter: str = "") -> str:
+            removed = Extension.model_validate({"name": NAME, "image": "extra:1", "preload": list(preload)})
+            found = asyncio.run(used_extensions([removed], [server.address()], parameter))
+            return found.get(NAME, "").partition(". To fix")[0]
+
+        def execute(database: str, statement: str) -> None:
+            login = {"host": server.host, "port": server.port, "password": SUPERUSER_PASSWORD.reveal()}
+            with psycopg.connect(f"user=postgres dbname={database}", autocommit=True, **login) as session:
+                session.execute(statement.encode())
+
+        execute("postgres", "CREATE ROLE app")
+        execute("postgres", "CREATE DATABASE shop")
+        for statement, (reverse, expected) in USES.items():
+            execute("shop", statement)
+            assert reason() == expected
+            execute("shop", reverse)
+        assert reason() == ""
+        assert reason(preload=()) == "the parameter shared_preload_libraries needs the library extra"
+        assert reason(parameter='a, "extra"') == "spec.postgresql.parameters needs the library extra"
+    assert reason().startswith("the databases cannot be checked for uses: database postgres@")
 
 
 @pytest.mark.long

@@ -17,7 +17,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
-from plan.worlds import LEADER, NOW, REPLICA, One, decoded, lines, make_cluster
+from plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, decoded, lines, make_cluster
 
 IVM: dict[str, Any] = {"extensions": [{"name": "pg_ivm", "image": "ivm:1"}]}
 CHECK = "check the extension images in a separate pod"
@@ -125,6 +125,52 @@ PRELOADS = {"postgresql": {"version": "18", "parameters": {"shared_preload_libra
 )
 def test_which_changes_are_checked(was: dict[str, Any], spec: dict[str, Any], is_checked: bool) -> None:
     assert told(world(spec, was=was))[0] == (CHECK if is_checked else "apply StatefulSet/acid-demo")
+
+
+RUM = {"name": "rum", "image": "rum:1", "preload": ["rum"]}
+BOTH = {"extensions": [RUM, *IVM["extensions"]]}
+REMOVAL = "the removal of rum from spec.extensions is held back: "
+UPGRADED = LEADER.but(annotations={"pgherd.io/former-data": '{"version": "17", "identifier": "7"}'})
+
+
+def removing(spec: dict[str, Any], *members: One, used: str = "it is used") -> World:
+    made = world(spec, *members, was=BOTH)
+    made.manifest = world(spec).manifest  # as written, without the held entry
+    made.observed = replace(made.observed, used_extensions={"rum": used} if used else {})
+    return made
+
+
+def test_a_used_extension_stays_while_the_rest_of_the_manifest_applies() -> None:
+    assert told(removing(IVM)) == [f"{REMOVAL}it is used"]
+    made = removing(IVM | {"env": [{"name": "A", "value": "b"}]})
+    assert told(made)[:2] == [f"{REMOVAL}it is used", "apply StatefulSet/acid-demo"]
+    assert delivery(made) == ([], ["rum:1", "ivm:1"])
+
+
+def test_an_extension_stays_while_a_rollback_may_need_it() -> None:
+    reason = "the data kept for a rollback may use it. To fix: pgherd upgrade acid-demo --confirm"
+    assert told(removing(IVM, UPGRADED, used="")) == [REMOVAL + reason]
+
+
+@pytest.mark.parametrize(
+    ("spec", "member", "used", "is_held"),
+    [
+        (IVM, LEADER, "", False),
+        ({"extensions": [RUM | {"name": "renamed"}]}, LEADER, "it is used", False),
+        (IVM, CRASHING.but(message='pulling image "rum:1" failed'), "no leader", False),
+        (IVM, CRASHING, "no leader", True),
+    ],
+    ids=["unused", "renamed", "its image stops the pods", "down for another reason"],
+)
+def test_which_removals_are_held(spec: dict[str, Any], member: One, used: str, is_held: bool) -> None:
+    assert told(removing(spec, member, used=used))[0] == (REMOVAL + used if is_held else CHECK)
+
+
+@pytest.mark.parametrize(("image", "majors"), [("rum:2", ["17", "18"]), ("rum:1", ["18"])])
+def test_a_replaced_image_must_allow_the_rollback_of_an_upgrade(image: str, majors: list[str]) -> None:
+    made = world({"extensions": [RUM | {"image": image}, *IVM["extensions"]]}, UPGRADED, was={"extensions": [RUM]})
+    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckExtensions))
+    assert step.pods[0]["spec"]["containers"][0]["command"][1:] == majors
 
 
 def test_an_upgrade_waits_for_the_extensions_and_both_versions_are_checked() -> None:

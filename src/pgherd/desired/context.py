@@ -96,6 +96,10 @@ class Context:
         the oldest version among the members; empty if unknown.
     ``held_parameters``
         errors of parameters with which PostgreSQL would not start; ``postgresql`` has their current values.
+    ``held_extensions``
+        entry that was removed from ``spec.extensions`` → why it stays; ``postgresql`` still has it.
+    ``rollback_version``
+        version of the data from before an upgrade, if the check of the extensions must cover it.
     ``image_volumes``
         ``spec.extensions`` are mounted as image volumes, instead of being copied by init containers.
     ``stream_names``
@@ -128,6 +132,8 @@ class Context:
     has_legacy_backup_job: bool = False
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
+    held_extensions: Mapping[str, str] = field(default_factory=dict)
+    rollback_version: str = ""
     image_volumes: bool = False
 
     @property

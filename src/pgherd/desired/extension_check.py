@@ -45,9 +45,10 @@ def check_name(ctx: Context, *, image_volumes: bool) -> str:
 
 
 def _majors(ctx: Context) -> list[str]:
-    """Return the version of the data, and that of a pending upgrade."""
+    """Return the version of the data, and those of a pending upgrade and of a possible rollback."""
     present_version = ctx.server_version or desired_version(ctx)
-    return sorted({present_version, max(present_version, upgrade_target(ctx), key=int)}, key=int)
+    target = max(present_version, upgrade_target(ctx), key=int)
+    return sorted({ctx.rollback_version or present_version, present_version, target}, key=int)
 
 
 def desired_check(ctx: Context) -> Manifest:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from pgherd.api.manifest.extensions import Extension
 from pgherd.facts.pods import PodSpec
 from pgherd.facts.shared_objects import Node
 
@@ -24,6 +26,14 @@ class Delivered:
     extensions: str = ""
     image: str = ""
     image_volumes: bool = False
+
+    @property
+    def entries(self) -> tuple[Extension, ...]:
+        """The decoded list; empty if it was overwritten with something else."""
+        try:
+            return tuple(map(Extension.model_validate, json.loads(self.extensions)))
+        except (ValueError, TypeError):
+            return ()
 
 
 def delivered(spec: PodSpec) -> Delivered:

@@ -56,6 +56,7 @@ class Observed:
     role of the cluster changes.
     ``gates``: the pooler gates that have reported their settings.
     ``refused_parameters``: manifest parameter → why the server would not start with it.
+    ``used_extensions``: entry that was removed from ``spec.extensions`` → why the databases may still need it.
     ``learned``: ownership returned by this process's applies, where the server's field sets are not the published
     ones; without it such an object would be applied in every pass, without end.
     """
@@ -80,6 +81,7 @@ class Observed:
     source: SourceServer | Unknown = NOT_ASKED
     unread: Mapping[str, str] = field(default_factory=dict)
     refused_parameters: Mapping[str, str] = field(default_factory=dict)
+    used_extensions: Mapping[str, str] = field(default_factory=dict)
     gates: tuple[Gate, ...] = ()
 
     def child(self, kind: str, name: str, namespace: str = "") -> View | None:

@@ -73,7 +73,7 @@ class Databases:
     """``access`` is the option ``enable_database_access``."""
 
     def __init__(self, *, access: bool = True) -> None:
-        self._access = access
+        self.access = access
         self._settled: dict[Key, _Settled] = {}
         self._passwords = PasswordChecks()
 
@@ -83,7 +83,7 @@ class Databases:
         The superuser's ``addresses`` are tried in order until a login is accepted.
         """
         leader = observed.leader
-        if not self._access or not replica_count(context) or context.is_standby or _follows(leader):
+        if not self.access or not replica_count(context) or context.is_standby or _follows(leader):
             return NOT_ASKED
         if leader is None or not leader.is_healthy:
             return Unknown("the cluster has no leader" if leader is None else f"the leader {leader.name} is not up")

@@ -24,6 +24,7 @@ from pgherd.facts.services import Service
 from pgherd.facts.upgrades import SCRIPT
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.extensions import with_delivery
+from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
@@ -63,7 +64,7 @@ def build_context(
         has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
-    bare = with_delivery(observed, with_held_parameters(observed, bare))
+    bare = with_delivery(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)
     credentials = {secret.role: _credential(observed, secret, bare, draw, previous) for secret in desired}

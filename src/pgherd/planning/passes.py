@@ -18,6 +18,7 @@ from pgherd.desired.advice.advice import advice
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
+from pgherd.desired.extension_check import own_libraries
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.patroni.unusable_parameters import unusable_parameters
 from pgherd.desired.pods.tls import certificates
@@ -33,11 +34,13 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.databases import Databases
+from pgherd.observe.extension_uses import used_extensions
 from pgherd.observe.manifest import read_status
 from pgherd.observe.source import ask
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.held_extensions import removed_extensions
 from pgherd.plan.context import build_context
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.leadership.cluster_role import role_change
@@ -154,6 +157,10 @@ async def plan_pass(
         if trial is not None:
             observed = replace(observed, refused_parameters=await trial(observed, manifest))
         context = build_context(observed, manifest, config, draw_password)
+        if databases.access and (removed := removed_extensions(observed, manifest)):
+            used = await used_extensions(removed, superuser_addresses(observed, context), own_libraries(context))
+            observed = replace(observed, used_extensions=used)
+            context = build_context(observed, manifest, config, draw_password)
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
     addresses = superuser_addresses(observed, context)

@@ -9,6 +9,7 @@ Invariant: the installation appears complete or not at all, and never changes wh
 
 from __future__ import annotations
 
+import json
 import logging
 import shutil
 import subprocess
@@ -23,6 +24,10 @@ logger = logging.getLogger(__name__)
 
 COPIED = ("postgres", "pg_config", "pg_ctl", "initdb", "pg_upgrade")
 """Programs that resolve symbolic links to find their installation or the server."""
+PROVIDED = "declared-extensions.json"
+"""File among the shared files: entry → the extensions and libraries that the database image lacks. The operator reads
+it before it removes an entry.
+"""
 
 
 def provide(variables: Mapping[str, str], paths: Paths) -> None:
@@ -63,8 +68,8 @@ def _extend(root: Path, home: Path, extensions: Sequence[Extension]) -> None:
     original = home.readlink()
     for program in COPIED:
         shutil.copy2(original / "bin" / program, _vacate(root, home / "bin" / program))
-    directories = _directories(home)
-    for moved, before in zip(directories, _directories(original), strict=True):
+    directories, originals = _directories(home), _directories(original)
+    for moved, before in zip(directories, originals, strict=True):
         if not moved.is_relative_to(root):
             raise InstanceError(f"PostgreSQL {home.name} of this image is not relocatable")
         if not moved.exists():
@@ -76,6 +81,16 @@ def _extend(root: Path, home: Path, extensions: Sequence[Extension]) -> None:
                 # Copied, because an image volume may be mounted noexec. LLVM bitcode is optional, and large.
                 if not file.is_dir() and file.relative_to(tree).parts[0] != "bitcode":
                     shutil.copyfile(file, _vacate(root, target / file.relative_to(tree)))
+    provided = {extension.name: _provided(extension, home.name, *originals) for extension in extensions}
+    _vacate(root, directories[1] / PROVIDED).write_text(json.dumps(provided))
+
+
+def _provided(extension: Extension, major: str, libraries: Path, shared: Path) -> dict[str, list[str]]:
+    controls, modules = extension.shared(major).glob("extension/*.control"), extension.libraries(major).glob("*.so")
+    return {
+        "extensions": sorted(file.stem for file in controls if not (shared / "extension" / file.name).exists()),
+        "libraries": sorted(file.stem for file in modules if not (libraries / file.name).exists()),
+    }
 
 
 def _directories(home: Path) -> list[Path]:

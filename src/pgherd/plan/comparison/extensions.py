@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from pgherd.api.manifest.extensions import Extension
 from pgherd.desired.context import Context
 from pgherd.desired.extension_check import CONTAINER, check_name, own_libraries, postgres_image
 from pgherd.desired.pods.extensions import extensions_value
@@ -12,6 +13,7 @@ from pgherd.facts import decoding
 from pgherd.facts.extensions import VARIABLE, Delivered, delivered
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
+from pgherd.facts.upgrades import previous_data
 
 
 def with_delivery(observed: Observed, ctx: Context) -> Context:
@@ -22,6 +24,7 @@ def with_delivery(observed: Observed, ctx: Context) -> Context:
     """
     if not ctx.postgresql.spec.extensions:
         return ctx
+    ctx = replace(ctx, rollback_version=_rollback_version(observed, ctx))
     current = _unchanged(observed, ctx)
     mounts = current.image_volumes if current else has_passed(check_pod(observed, ctx, image_volumes=True))
     return replace(ctx, image_volumes=mounts)
@@ -58,6 +61,20 @@ def has_passed(pod: Pod | None) -> bool:
     """Look at the container instead of the phase, because an injected sidecar may never exit."""
     status = pod.container(CONTAINER) if pod is not None else None
     return status is not None and status.state.terminated is not None and not status.state.terminated.exit_code
+
+
+def entries_in_effect(observed: Observed) -> tuple[Extension, ...]:
+    """Return ``spec.extensions`` as the pod template has them."""
+    return next((one.entries for one in _in_effect(observed) if one.extensions), ())
+
+
+def _rollback_version(observed: Observed, ctx: Context) -> str:
+    """Return the version of the data from before an upgrade, if an image that it may use is being replaced."""
+    images = {entry.name: entry.image for entry in entries_in_effect(observed)}
+    if all(images.get(one.name, one.image) == one.image for one in ctx.postgresql.spec.extensions or ()):
+        return ""
+    kept = filter(None, map(previous_data, observed.instances))
+    return next((one.version for one in kept if one.is_older_than(observed.server_version)), "")
 
 
 def _unchanged(observed: Observed, ctx: Context) -> Delivered | None:

@@ -18,6 +18,7 @@ from pgherd.desired.extension_check import NAME_SUFFIX, desired_check
 from pgherd.facts.pods import Pod, troubles
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import check_pod, is_unproven, needs_check
+from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, Manifest, Step, Wait
 
 RECHECK = 30.0
@@ -51,9 +52,11 @@ class DeleteCheck(Delete):
         return "delete the pod that checked the extension images"
 
 
-def plan_extension_check(cluster: Cluster) -> Iterator[Step]:
-    """Start the check if it is needed, and delete the pods of other checks."""
+def plan_extension_check(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Report held removals, start the check if it is needed, and delete the pods of other checks."""
     observed, ctx = cluster.observed, cluster.context
+    for name, reason in ctx.held_extensions.items():
+        yield Blocked(f"the removal of {name} from spec.extensions", reason, seconds=RECHECK, alarm=True)
     mounting, copying = _pods(cluster) if needs_check(observed, ctx) else (None, None)
     for name, pod in observed.children.get("Pod", {}).items():
         is_check = name.startswith(ctx.name) and re.fullmatch(NAME_SUFFIX, name.removeprefix(ctx.name))
@@ -85,9 +88,11 @@ def why_unproven(cluster: Cluster) -> str:
         return CHECKING
     failures = dict.fromkeys(filter(None, (_failure(pod) for pod in (mounting, copying) if pod is not None)))
     names = " ".join(pod.metadata.name for pod in (mounting, copying) if pod is not None)
+    ctx = cluster.context
+    kept = f" PostgreSQL {ctx.rollback_version} is needed until pgherd upgrade {ctx.name} --confirm."
     return (
-        f"spec.extensions failed the check: {'; '.join(failures)}. To fix: correct the manifest, or repeat the check "
-        f"with kubectl delete pod {names}"
+        f"spec.extensions failed the check: {'; '.join(failures)}.{kept if ctx.rollback_version else ''} "
+        f"To fix: correct the manifest, or repeat the check with kubectl delete pod {names}"
     )
 
 

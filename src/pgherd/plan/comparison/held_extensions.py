@@ -1,0 +1,64 @@
+"""Keeps entries that were removed from ``spec.extensions`` while the data may need them.
+
+Invariant: the rest of the manifest still applies, and a held entry changes no pod.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pgherd.api.manifest.extensions import Extension
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.desired.context import Context
+from pgherd.facts.observed import Observed
+from pgherd.facts.pods import troubles
+from pgherd.facts.upgrades import previous_data
+from pgherd.plan.comparison.extensions import entries_in_effect
+
+
+def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Extension]:
+    """Return the entries of the pod template that the manifest lacks. A renamed entry is not removed."""
+    written = manifest.spec.extensions or ()
+    return [
+        entry
+        for entry in entries_in_effect(observed)
+        if not any(one.name == entry.name or one.image == entry.image for one in written)
+    ]
+
+
+def with_held_extensions(observed: Observed, ctx: Context) -> Context:
+    """Return the context with each held entry at its previous position."""
+    held = {
+        entry.name: reason
+        for entry in removed_extensions(observed, ctx.postgresql)
+        if (reason := _why_held(observed, entry))
+    }
+    if not held:
+        return ctx
+    spec = ctx.postgresql.spec
+    extensions = list(spec.extensions or ())
+    for position, entry in enumerate(entries_in_effect(observed)):
+        if entry.name in held:
+            extensions.insert(position, entry)
+    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"extensions": extensions})})
+    return replace(ctx, postgresql=postgresql, held_extensions=held)
+
+
+def _why_held(observed: Observed, entry: Extension) -> str:
+    if _stops_every_pod(observed, entry):
+        return ""
+    if reason := observed.used_extensions.get(entry.name):
+        return reason
+    if any(previous_data(instance) for instance in observed.instances):
+        return f"the data kept for a rollback may use it. To fix: pgherd upgrade {observed.key.name} --confirm"
+    return ""
+
+
+def _stops_every_pod(observed: Observed, entry: Extension) -> bool:
+    """True if no member can start because of this image. Its removal is then the repair."""
+    pods = list(observed.pods)
+    return bool(pods) and all(
+        any(entry.image in text or text.startswith(f"container {entry.volume_name}:") for text in troubles(pod))
+        for pod in pods
+    )
