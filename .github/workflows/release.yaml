@@ -22,7 +22,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
-        with: {persist-credentials: false}
+        # Some tests run the previous release from the history.
+        with: {persist-credentials: false, fetch-depth: 0}
       - run: hack/environment.sh development
       - name: Check the version
         run: .venv/bin/python hack/release check "$TAG"
@@ -33,6 +34,7 @@ jobs:
 
   build:
     strategy:
+      fail-fast: false
       matrix:
         include:
           - {architecture: amd64, runner: ubuntu-24.04}
@@ -54,7 +56,8 @@ jobs:
         run: >-
           sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID
           .venv/bin/python hack/release build-images
-      - run: sudo .venv/bin/python hack/release test-images
+      - name: Start each image and major version, and create every extension
+        run: sudo .venv/bin/python hack/release test-images
       - uses: actions/upload-artifact@v4
         with:
           name: release-${{ matrix.architecture }}

@@ -25,6 +25,7 @@ from project import (
     read,
     registry,
     run,
+    signer,
     target,
     version,
 )
@@ -46,6 +47,7 @@ def package_chart(images: str, folder: Path) -> Path:
 def push_chart() -> None:
     """Push the chart to the registry of the images, and sign it."""
     place = f"{registry()}/pgherd/charts"
+    signer()
     command = (programs.find("helm"), "push", package_chart(registry(), ASSETS), f"oci://{place}")
     try:
         # Helm 3 reports the digest on standard error.
@@ -66,8 +68,8 @@ def build_package() -> None:
 def push_package() -> None:
     """Upload the Python package to the index in RELEASE_INDEX."""
     index = target("RELEASE_INDEX", "http://127.0.0.1:8081/")
-    if not (files := sorted(PACKAGE.glob("pgherd-*"))):
-        raise ReleaseError(f"{PACKAGE} has no package. Run build-package.")
+    if not (files := sorted(PACKAGE.glob(f"pgherd-{version()}[-.]*"))):
+        raise ReleaseError(f"{PACKAGE} has no package of version {version()}. Run build-package.")
     run(UV, "publish", "--publish-url", index, *files)
 
 
@@ -85,6 +87,8 @@ def collect() -> None:
     run(sys.executable, "hack/krew", "--only-manifest", "--into", ASSETS)
     for file in (*OUTPUT.glob("images/*.cdx.json"), ROOT / "manifests/database-pods.yaml"):
         shutil.copy(file, ASSETS)
+    if stale := [one.name for one in ASSETS.glob("*gz") if not re.search(rf"-{re.escape(version())}[-.]", one.name)]:
+        raise ReleaseError(f"{ASSETS} has files of another version: {', '.join(sorted(stale))}. Delete them.")
     files = sorted(file for file in ASSETS.iterdir() if not file.name.startswith(SUMS))
     (ASSETS / SUMS).write_text(
         "".join(f"{hashlib.sha256(one.read_bytes()).hexdigest()}  {one.name}\n" for one in files)

@@ -18,9 +18,23 @@ from pathlib import Path
 import yaml
 
 from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS, PREVIEW_VERSIONS
-from project import CHART, OUTPUT, ROOT, ReleaseError, cosign, if_plain_http, read, registry, repository, run, version
+from project import (
+    CHART,
+    OUTPUT,
+    ROOT,
+    ReleaseError,
+    cosign,
+    if_plain_http,
+    read,
+    registry,
+    repository,
+    run,
+    signer,
+    version,
+)
 
 ARCHIVES = OUTPUT / "images"
+GIT = ("git", "-c", f"safe.directory={ROOT}")
 NATIVE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 
 
@@ -82,6 +96,8 @@ def build(*names: str) -> None:
     for image in selected(names):
         variables = settings() | ({} if image.suffix else {"PREVIEWS": ""})
         architecture = variables["ARCHITECTURE"]
+        for previous in ARCHIVES.glob(image.file(architecture, "*").name):
+            previous.unlink()
         run(ROOT / "images/build.sh", image.name, IMAGE_BUILDER="buildah", **variables)
         shutil.move(ROOT / f"build/images/{image.name}{image.built}.tar", image.file(architecture, "tar"))
         container = read("buildah", "from", "--pull-never", image.local)
@@ -95,8 +111,7 @@ def build(*names: str) -> None:
 
 def provenance(image: Image, variables: dict[str, str]) -> dict[str, object]:
     """Return a SLSA 1 predicate: the commit, the parameters and the workflow run of a build."""
-    git = ("git", "-c", f"safe.directory={ROOT}")
-    source = {"uri": f"git+{repository()}", "digest": {"gitCommit": read(*git, "rev-parse", "HEAD")}}
+    source = {"uri": f"git+{repository()}", "digest": {"gitCommit": read(*GIT, "rev-parse", "HEAD")}}
     workflow, server = os.environ.get("GITHUB_WORKFLOW_REF"), os.environ.get("GITHUB_SERVER_URL")
     details: dict[str, object] = {"builder": {"id": f"{server}/{workflow}" if workflow else "urn:pgherd:local-build"}}
     if workflow:
@@ -106,7 +121,7 @@ def provenance(image: Image, variables: dict[str, str]) -> dict[str, object]:
         "buildDefinition": {
             "buildType": f"{repository()}/blob/v{version()}/images/build.sh",
             "externalParameters": {"image": image.name, **variables},
-            "internalParameters": {"uncommittedChanges": bool(read(*git, "status", "--porcelain"))},
+            "internalParameters": {"uncommittedChanges": bool(read(*GIT, "status", "--porcelain"))},
             "resolvedDependencies": [source],
         },
         "runDetails": details,
@@ -114,9 +129,13 @@ def provenance(image: Image, variables: dict[str, str]) -> dict[str, object]:
 
 
 def test(*arguments: str) -> None:
-    """Start the built images with runc and test them. Arguments go to pytest. A missing image is a failure."""
+    """Start the built images with runc and test them. Arguments go to pytest.
+
+    A missing image or major version is a failure.
+    """
     images = {image.name + image.variant: image.local for image in selected()}
     variables = {f"PGHERD_TEST_IMAGE_{name.upper().replace('-', '_')}": local for name, local in images.items()}
+    variables |= {f"PGHERD_TEST_{name}": settings()[name] for name in ("MAJORS", "PREVIEWS")}
     run(sys.executable, "-m", "pytest", "tests/images", *arguments, PGHERD_TEST_IMAGES=" ".join(images), **variables)
 
 
@@ -124,9 +143,10 @@ def push(*names: str) -> None:
     """Push the images of all architectures under one tag each, signed, with bill of materials and provenance."""
     architectures = os.environ.get("RELEASE_ARCHITECTURES", "amd64 arm64").split()
     images = selected(names)
-    for archive in (image.file(architecture, "tar") for image in images for architecture in architectures):
-        if not archive.exists():
-            raise ReleaseError(f"{archive} is missing. Run build-images with that ARCHITECTURE.")
+    for image in images:
+        for architecture in architectures:
+            _require_build(image, architecture)
+    signer()
     for image in images:
         place = f"{registry()}/pgherd/{image.name}"
         tagged = f"{place}:{version()}{image.suffix}"
@@ -137,6 +157,17 @@ def push(*names: str) -> None:
         digest = _push_index(tagged, parts)
         cosign("sign", "--recursive", f"{place}@{digest}")
         print(f"release: {tagged}@{digest}")
+
+
+def _require_build(image: Image, architecture: str) -> None:
+    """Raise ReleaseError unless the build is complete and of this commit. File names contain no version."""
+    fix = f"Run: ARCHITECTURE={architecture} hack/release build-images {image}"
+    files = [image.file(architecture, extension) for extension in ("tar", "cdx.json", "provenance.json")]
+    if missing := [file.name for file in files if not file.exists()]:
+        raise ReleaseError(f"{ARCHIVES} has no {', '.join(missing)}. {fix}")
+    (source,) = json.loads(files[-1].read_text())["buildDefinition"]["resolvedDependencies"]
+    if (built := source["digest"]["gitCommit"]) != read(*GIT, "rev-parse", "HEAD"):
+        raise ReleaseError(f"{files[0]} was built from another commit, {built[:8]}. {fix}")
 
 
 def _push_one(image: Image, architecture: str, name: str) -> str:

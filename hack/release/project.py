@@ -66,11 +66,17 @@ def _start(command: tuple[str | Path, ...], **options: Any) -> subprocess.Comple
     return subprocess.run(command, cwd=ROOT, check=True, **options)
 
 
-def cosign(action: str, *words: str | Path) -> None:
-    """Sign with the key in RELEASE_KEY, which contacts only the registry, or else with the workflow's identity."""
+def signer() -> tuple[str, ...]:
+    """Return cosign's options: the key in RELEASE_KEY, which contacts only the registry, or the workflow's identity.
+
+    Steps call this before they push, so that a missing key leaves nothing unsigned in the registry.
+    """
     key = os.environ.get("RELEASE_KEY")
     if not key and not os.environ.get("ACTIONS_ID_TOKEN_REQUEST_URL"):
         raise ReleaseError("RELEASE_KEY is not set. Outside GitHub Actions, name a key of `cosign generate-key-pair`.")
-    signer = ("--key", key, "--tlog-upload=false") if key else ()
+    return ("--key", key, "--tlog-upload=false") if key else ()
+
+
+def cosign(action: str, *words: str | Path) -> None:
     plain = () if action == "sign-blob" else if_plain_http("--allow-http-registry")
-    run(programs.find("cosign"), action, "--yes", *signer, *plain, *words)
+    run(programs.find("cosign"), action, "--yes", *signer(), *plain, *words)

@@ -114,6 +114,31 @@ def test_the_rehearsal_runs_every_publishing_step_of_the_workflow() -> None:
     assert [one for one in steps if f"\nrelease {one}" not in (ROOT / "hack/release/rehearse.sh").read_text()] == []
 
 
+def test_nothing_is_pushed_unless_all_builds_are_current_and_can_be_signed(
+    step: Step, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    if not (ROOT / ".git").exists():
+        pytest.skip("provenance needs a Git checkout")
+    containers = step("containers")
+    monkeypatch.setattr(containers, "ARCHIVES", tmp_path)
+    for name in ("RELEASE_REGISTRY", "RELEASE_KEY", "RELEASE_ARCHITECTURES", "ACTIONS_ID_TOKEN_REQUEST_URL"):
+        monkeypatch.delenv(name, raising=False)
+    pooler = containers.Image("pooler")
+    current = containers.provenance(pooler, {})
+    stale = json.dumps(current).replace(
+        current["buildDefinition"]["resolvedDependencies"][0]["digest"]["gitCommit"], "0"
+    )
+    for architecture, provenance, message in (
+        ("amd64", json.dumps(current), r"has no pooler-arm64\.tar.* ARCHITECTURE=arm64"),
+        ("arm64", stale, r"pooler-arm64\.tar was built from another commit"),
+        ("arm64", json.dumps(current), "RELEASE_KEY is not set"),
+    ):
+        for extension in ("tar", "cdx.json", "provenance.json"):
+            pooler.file(architecture, extension).write_text(provenance)
+        with pytest.raises(containers.ReleaseError, match=message):
+            containers.push("pooler")
+
+
 def test_publishing_has_no_default_target(step: Step, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [name for name in os.environ if name.startswith("RELEASE_")]:
         monkeypatch.delenv(name)
