@@ -3,7 +3,7 @@
 # MAJORS selects the PostgreSQL versions, and POSTGRESQL_SOURCE their origin: wheels, pgdg or debian. A source other
 # than wheels appears in the tag. So do PREVIEWS, which adds versions before their final release, and an ARCHITECTURE
 # (amd64, arm64) other than this machine's, which needs buildah and QEMU's user emulation.
-# NO_CACHE=1 fetches the newest packages.
+# NO_CACHE=1 fetches the newest packages. PGDG_MIRROR replaces the address of pgdg, and the file PGDG_KEY its key.
 # Each image is also saved as build/images/NAME.tar, for machines without a registry, and is loaded into a running
 # cluster of `make kubernetes`. With buildah, mmdebstrap creates a missing base image locally, so the build needs only
 # the Debian and Python package indexes.
@@ -48,7 +48,8 @@ if [ "$architecture" != "$native" ]; then
     esac
     [ "$tool" = buildah ] || fail "ARCHITECTURE=$architecture needs buildah. Set IMAGE_BUILDER=buildah."
     [ -e /proc/sys/fs/binfmt_misc/$emulator ] ||
-        fail "$emulator is not registered. To fix: apt-get install qemu-user-static; /usr/lib/systemd/systemd-binfmt"
+        fail "$emulator is not registered. To fix: apt-get install qemu-user-static. Without systemd, then run:" \
+            "mount -t binfmt_misc none /proc/sys/fs/binfmt_misc; /usr/lib/systemd/systemd-binfmt"
     foreign=-$architecture base=localhost/debian:trixie-$architecture
 fi
 mkdir -p build/images
@@ -68,8 +69,12 @@ fi
 if [ "$tool" = buildah ] && ! buildah inspect --type image "$base" >/dev/null 2>&1; then
     command -v mmdebstrap >/dev/null || install mmdebstrap
     echo "images: creating $base with mmdebstrap, once; about a minute"
+    # Like the published base image, it installs no documentation, and it has no files of the machine that built it.
+    # shellcheck disable=SC2016
     SOURCE_DATE_EPOCH=$epoch mmdebstrap --quiet --variant=minbase --architectures="$architecture" --skip=check/qemu \
-        trixie build/images/base.tar
+        --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
+        --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
+        --customize-hook='truncate --size 0 "$1/etc/hostname" "$1/etc/resolv.conf"' trixie build/images/base.tar
     made=$(buildah from scratch)
     buildah add --quiet "$made" build/images/base.tar / >/dev/null
     buildah config --arch "$architecture" --cmd bash "$made"
@@ -97,6 +102,10 @@ for name in "$@"; do
     [ -z "${mounted:-}" ] || set -- "$mounted" --build-arg PIP_CONFIG_FILE=/access/pip.conf "$@"
     [ "$name" != postgres ] || [ -z "${MAJORS:-}" ] || set -- --build-arg "MAJORS=$MAJORS" "$@"
     [ -z "$source" ] || set -- --build-arg "POSTGRESQL_SOURCE=$source" "$@"
+    if [ "$source" = pgdg ]; then
+        key=$(cat "${PGDG_KEY:-/dev/null}") || fail "PGDG_KEY=$PGDG_KEY is not readable. Name a file with an armored key."
+        set -- --build-arg "PGDG_MIRROR=${PGDG_MIRROR:-}" --build-arg "PGDG_KEY=$key" "$@"
+    fi
     echo "images: building $tag with $tool"
     rm -f "$archive"
     case $tool in

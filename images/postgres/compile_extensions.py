@@ -34,8 +34,13 @@ def install(majors: list[int]) -> Iterator[dict[str, object]]:
         desired = [major for major in majors if major in source.majors]
         if desired and (tree := download(source)):
             for major in desired:
-                compile_for(major, source, tree)
-            yield {"purl": f"pkg:generic/{source.name}@{quote(source.version)}", "majors": desired}
+                compile_for(WHEELS / str(major), source, tree)
+            yield origin(source, desired)
+
+
+def origin(source: Source, majors: list[int]) -> dict[str, object]:
+    """Return the entry for the bill of materials."""
+    return {"purl": f"pkg:generic/{source.name}@{quote(source.version)}", "majors": majors}
 
 
 def download(source: Source) -> Path | None:
@@ -59,10 +64,10 @@ def download(source: Source) -> Path | None:
     return tree
 
 
-def compile_for(major: int, source: Source, tree: Path) -> None:
-    folder = tree.with_name(str(major))
+def compile_for(installation: Path, source: Source, tree: Path, *install_options: str) -> None:
+    folder = tree.with_name(installation.name)
     shutil.copytree(tree, folder, symlinks=True)
-    program = WHEELS / str(major) / "bin/pg_config"
+    program = installation / "bin/pg_config"
     if source.cmake:
         folder = folder / "build"
         settings = ("-DCMAKE_BUILD_TYPE=Release", "-DWARNINGS_AS_ERRORS=OFF", f"-DPG_CONFIG={program}", *source.cmake)
@@ -73,7 +78,7 @@ def compile_for(major: int, source: Source, tree: Path) -> None:
         options = (f"PG_CONFIG={program}", "USE_PGXS=1", "with_llvm=no", "rpath=", *source.options)
         make = ("make", "-C", str(folder), *options)
     build(*make, "-j2")
-    build(*make, "install")
+    build(*make, "install", *install_options)
     shutil.rmtree(folder)
 
 

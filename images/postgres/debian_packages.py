@@ -3,23 +3,28 @@
     debian_packages.py SOURCE [--preview] MAJOR...
 
 ``debian`` uses the base image's repository, which has one major version. A newer one comes from Debian's testing or
-experimental release, together with its C library. ``pgdg`` adds the PostgreSQL project's repository, with Debian's
-script. ``wheels`` installs only the libraries that the wheels' extensions need.
+experimental release, together with its C library. ``pgdg`` adds the PostgreSQL project's repository, or the mirror in
+the variables ``PGDG_MIRROR`` and ``PGDG_KEY``. ``wheels`` installs only the libraries that the wheels' extensions need.
 
 A missing server package or required extension fails the build. Other extensions are skipped with a message.
 """
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
 import extensions
-from debian_archive import EXPERIMENTAL, RELEASE_LIST, TESTING, add_releases, read, run
+from debian_archive import BASE, EXPERIMENTAL, RELEASE_LIST, TESTING, add_releases, read, run
 
-ADD_PGDG = "/usr/share/postgresql-common/pgdg/apt.postgresql.org.sh"
+PGDG = "https://apt.postgresql.org/pub/repos/apt"
+PGDG_KEY = Path("/usr/share/postgresql-common/pgdg/apt.postgresql.org.asc")
+MIRROR_KEY = Path("/etc/apt/keyrings/pgdg-mirror.asc")
+PGDG_LIST = Path("/etc/apt/sources.list.d/pgdg.list")
 NEW_CLUSTERS = Path("/etc/postgresql-common/createcluster.conf")
 PREFERENCES = Path("/etc/apt/preferences.d/libpq")
 LOCALES = Path("/etc/locale.gen")
@@ -48,7 +53,7 @@ def install(source: str, majors: list[str], *, preview: bool = False) -> None:
     text = re.sub(r"(?m)^#?create_main_cluster\b.*$", "create_main_cluster = false", NEW_CLUSTERS.read_text())
     NEW_CLUSTERS.write_text(text)
     if source == "pgdg":
-        add_pgdg(majors)
+        add_pgdg(majors if preview else [])
     for major in sorted(majors, key=int):
         if source == "debian" and f"postgresql-{major}" not in available():
             add_newer_debian(major)
@@ -57,14 +62,20 @@ def install(source: str, majors: list[str], *, preview: bool = False) -> None:
     shutil.rmtree(SOCKETS, ignore_errors=True)
 
 
-def add_pgdg(majors: list[str]) -> None:
-    run(ADD_PGDG, "-y")
-    # apt ignores an unreachable repository, and would install Debian's package instead.
-    if "-pgdg" not in read("apt-cache", "policy"):
-        raise SourceError("POSTGRESQL_SOURCE=pgdg: the repository is unreachable; use debian or wheels")
-    # Before its final release, a major version is in a component with its number.
-    if unreleased := [major for major in majors if f"postgresql-{major}" not in available()]:
-        run(ADD_PGDG, "-y", "-c", " ".join(unreleased))
+def add_pgdg(previews: list[str]) -> None:
+    """Add the repository. A preview needs the component with its number, at least for its libpq."""
+    address, key = os.environ.get("PGDG_MIRROR") or PGDG, PGDG_KEY
+    if own_key := os.environ.get("PGDG_KEY"):
+        key = MIRROR_KEY
+        key.write_text(f"{own_key}\n")
+    PGDG_LIST.write_text(f"deb [signed-by={key}] {address} {BASE}-pgdg {' '.join(['main', *previews])}\n")
+    try:
+        # By default apt ignores an unreachable repository, and would install Debian's packages instead.
+        run("apt-get", "update", "-q", "--error-on=any")
+    except subprocess.CalledProcessError:
+        raise SourceError(
+            f"POSTGRESQL_SOURCE=pgdg: apt cannot read {address}; set PGDG_MIRROR and PGDG_KEY, or use debian or wheels"
+        ) from None
 
 
 def add_newer_debian(major: str) -> None:
@@ -92,12 +103,18 @@ def chosen(major: str, known: set[str], *, preview: bool = False) -> list[str]:
         raise SourceError(f"MAJORS: this archive has no PostgreSQL {major}; it has {', '.join(have)}")
     desired = extensions.packages(major)
     lacking = sorted(name for name, package in desired.items() if package not in known)
-    if not preview and (required := [desired[name] for name in lacking if name in extensions.REQUIRED]):
+    required = [desired[name] for name in lacking if name in extensions.REQUIRED and not compiles(name, major)]
+    if required and not preview:
         raise SourceError(f"MAJORS: this archive has no {', '.join(required)}; omit {major}, or list it in PREVIEWS")
     if lacking:
         sys.stderr.write(f"PostgreSQL {major}: no package for {', '.join(lacking)}\n")
     # The just-in-time compiler is in a package of its own since PostgreSQL 18.
     return [server, *(package for package in (f"{server}-jit", *desired.values()) if package in known)]
+
+
+def compiles(name: str, major: str) -> bool:
+    """True if ``compile_missing.py`` replaces this extension's package."""
+    return int(major) in extensions.COMPILED.get(name, ())
 
 
 def apt_install(*names: str) -> None:

@@ -55,6 +55,12 @@ DESIRED = (*PACKAGES, *LANGUAGES)
 REQUIRED = ("hypopg", "pg_cron", "pg_repack", "pgaudit", "postgis", "timescaledb", "vector")
 """A build from distribution packages fails unless every major version has these. Previews are exempt."""
 
+COMPILED: Mapping[str, tuple[int, ...]] = {"timescaledb": (14, 15, 16, 17)}
+"""Required extension → the major versions for which its pinned source is compiled if there is no package.
+
+TimescaleDB drops a major version before PostgreSQL does.
+"""
+
 
 def packages(major: str) -> dict[str, str]:
     """Return name → Debian package for this major version."""

@@ -83,10 +83,8 @@ def outdated(root: Path, name: str) -> str:
         there = root / "opt/pgherd/lib/python3.13/site-packages" / package
         files = (file for kind in ("*.py", "*.sql") for file in source.rglob(kind))
         pairs |= {file: there / file.relative_to(source) for file in files}
-    recipes = {"postgres": ("Containerfile", "extensions.py", "sources.py")}.get(name, ("Containerfile",))
+    recipes = {"postgres": ("Containerfile", "extensions.py", "sources.py")}.get(image, ("Containerfile",))
     pairs |= {ROOT / "images" / image / recipe: root / "usr/share/pgherd" / recipe for recipe in recipes}
-    if os.environ.get("ANY"):
-        return ""
     for ours, theirs in pairs.items():
         if not theirs.is_file() or theirs.read_bytes() != ours.read_bytes():
             return f"the image {name} is older than {ours.relative_to(ROOT)}: {fix(name)}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import subprocess
 from collections.abc import Iterator
@@ -45,6 +46,14 @@ def server(
 
 def ask(container: Container, *statements: str) -> list[str]:
     return sql(container, *statements).splitlines()
+
+
+def test_a_release_has_all_its_major_versions(postgres_image: str, postgres_root: Path) -> None:
+    """The other tests skip a version that the image lacks."""
+    if "PGHERD_TEST_MAJORS" not in os.environ:
+        pytest.skip("only hack/release test-images knows the versions")
+    previews = os.environ["PGHERD_TEST_PREVIEWS"].split() if postgres_image.endswith("-preview") else []
+    assert set(majors(postgres_root)) == {*os.environ["PGHERD_TEST_MAJORS"].split(), *previews}
 
 
 def test_every_extension_that_is_offered_can_be_created(server: Container) -> None:
@@ -131,6 +140,8 @@ def test_an_owner_can_create_whitelisted_extensions(server: Container, owner: st
 
 
 def test_scripts_that_run_after_an_extension(server: Container, owner: str) -> None:
+    if lacking := {"pgq", "pg_partman"} - set(ask(server, "SELECT name FROM pg_available_extensions")):
+        pytest.skip(f"no package of {', '.join(lacking)} for this version")
     as_owner(server, owner, "CREATE EXTENSION pgq", "CREATE EXTENSION postgres_fdw", "CREATE EXTENSION pg_partman")
     query = "SELECT has_foreign_data_wrapper_privilege('admin', 'postgres_fdw', 'USAGE')"
     assert server.exec("psql", "-XAtq", "-d", owner, "-c", query) == "t"

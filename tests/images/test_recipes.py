@@ -39,6 +39,11 @@ def test_missing_packages_fail_the_build_or_are_reported(recipe: Recipe, capsys:
     }
     with pytest.raises(packages.SourceError, match=r"has no postgresql-17-hypopg, postgresql-17-repack, .*; omit 17"):
         packages.chosen("17", known)
+    others = ("14", "14-cron", "14-hypopg", "14-repack", "14-pgaudit", "14-postgis-3", "14-pgvector")
+    without_timescale = {f"postgresql-{name}" for name in others}
+    assert set(packages.chosen("14", without_timescale)) == without_timescale, "it is compiled instead"
+    with pytest.raises(packages.SourceError, match="has no postgresql-18-timescaledb; omit 18"):
+        packages.chosen("18", {name.replace("14", "18") for name in without_timescale})
     chosen = packages.chosen("17", known, preview=True)
     assert chosen == ["postgresql-17", "postgresql-17-jit", "postgresql-17-cron", "postgresql-plpython3-17"]
     assert "PostgreSQL 17: no package for bg_mon, decoderbufs" in capsys.readouterr().err
