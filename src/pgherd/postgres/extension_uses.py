@@ -57,6 +57,7 @@ async def read_uses(address: Address, removed: Sequence[Extension], libraries: s
     ``libraries`` are those that the manifest's parameters load. Raises Unreachable or DatabaseError.
     """
     async with connect(address) as connection:
+        provided: Mapping[str, Mapping[str, Sequence[str]]]
         provided = next((json.loads(text) for (text,) in await fetch(connection, _PROVIDED)), {})
         if not any(one.name in provided for one in removed):
             return {}
