@@ -9,7 +9,7 @@ from pathlib import Path
 from project import ROOT, ReleaseError, repository, run, version
 
 NUMBER = r"\d+\.\d+\.\d+"
-IMAGE = rf"\bpgherd/(?:operator|postgres|pooler):({NUMBER})"
+IMAGE = rf"\bpgherd/(?:operator|postgres|pooler|\$name):({NUMBER})"
 COPIES = {
     "pyproject.toml": rf'^version = "({NUMBER})"',
     "uv.lock": rf'^name = "pgherd"\nversion = "({NUMBER})"',
@@ -19,6 +19,7 @@ COPIES = {
     "examples/application.yaml": IMAGE,
     "examples/s3.yaml": IMAGE,
     "docs/images.md": IMAGE,
+    "docs/install.md": IMAGE,
 }
 """File → pattern whose group is the version."""
 UNRELEASED = "Unreleased"
