@@ -65,7 +65,10 @@ def examine(programs: Path, socket: str, superuser: str) -> Count:
 
 
 def _run(program: Path, *arguments: str) -> None:
-    done = subprocess.run([str(program), *arguments], check=False, capture_output=True, text=True, errors="replace")
+    # pg_amcheck installs its extension, also in a database that is read-only by default, such as an import's target.
+    variables = {**os.environ, "PGOPTIONS": f"{os.environ.get('PGOPTIONS', '')} -c default_transaction_read_only=off"}
+    command = [str(program), *arguments]
+    done = subprocess.run(command, env=variables, check=False, capture_output=True, text=True, errors="replace")
     if done.returncode:
         complaint = " ".join(f"{done.stdout} {done.stderr}".split())[:MAX_OUTPUT]
         raise Unsound(f"{program.name}: {complaint or f'status {done.returncode}'}")
