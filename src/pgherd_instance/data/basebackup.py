@@ -52,6 +52,9 @@ def copy(data: Path, connstring: str, retries: int) -> bool:
         except InstanceError as error:
             logger.warning("%s (attempt %d of %d)", error, attempt + 1, retries + 1)
         else:
+            # Patroni needs these files. Debian's servers keep them outside the data directory.
+            for name in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf"):
+                (data / name).touch(0o600)
             return True
     return False
 
