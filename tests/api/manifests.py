@@ -167,9 +167,9 @@ spec:
   maxReplicaLag: 16Mi
   hibernated: false
   import: {secretName: old, address: "db.example.org:5432", databases: [shop], maxRetainedWal: 5Gi, method: logical,
-           stage: follow, wayBack: true}
+           maxRate: 20Mi, stage: follow, wayBack: true}
   export: {secretName: new, address: "db.example.org:5432", databases: [shop], maxRetainedWal: 5Gi, method: dump,
-           stage: switch, wayBack: false}
+           maxRate: 20Mi, stage: switch, wayBack: false}
   spiloRunAsGroup: 103
   spiloFSGroup: 103
   maintenanceWindows: ["01:00-06:00", "Sat:00:00-04:00"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from pgherd.cli.transfer import with_password
+from pgherd.cli.transfer.options import with_password
 from pgherd.errors import PgherdError
 
 

@@ -30,6 +30,7 @@ FIELDS_WITHOUT_OBJECT = {
     "import",
     "export",
     "address",
+    "maxRate",
     "maxRetainedWal",
     "method",
     "stage",

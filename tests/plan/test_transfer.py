@@ -18,10 +18,10 @@ ASKED = "(requested by PostgresOperation wish)"
 COMPLETED = {"annotations": {"pgherd.io/import-completed": "wish"}}
 
 
-def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50") -> One:
+def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50", **more: Any) -> One:
     parsed = Transfer.model_validate(section) if section else None
     token = request_of("Import", "abc", parsed, "uid-of-wish")["token"]
-    report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z"}
+    report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
     return one.but(annotations={REPORT: json.dumps(report)})
 
 
@@ -59,8 +59,26 @@ def test_a_change_of_the_section_reaches_the_worker() -> None:
 
 def test_completion_is_noted_before_the_operation_ends() -> None:
     assert steps([reporting(LEADER, "done")], IMPORT) == [
+        "import: copying; release any labelled Secrets (copying)",
         "note pgherd.io/import-completed on postgresql/acid-demo (copying)",
         "set the phase to Succeeded on PostgresOperation/wish (copying)",
+    ]
+
+
+def test_the_applications_follow_the_writes_before_the_status_shows_it() -> None:
+    switched = operation("Import", status={**RUNNING, "steps": [{"name": "switched"}]}, id="abc", secretName="old")
+    moved, point = {"shop": "shop"}, "import: copying; redirect any labelled Secrets (copying)"
+    recorded = "set the phase to Running on PostgresOperation/wish (copying)"
+    assert steps([reporting(LEADER, "interrupted", moved=moved)], IMPORT) == [point, recorded]
+    assert steps([reporting(LEADER, "switched", moved=moved)], switched) == []
+    assert steps([reporting(LEADER, "interrupted")], switched) == []
+    assert steps([reporting(LEADER, "blocked", moved={})], switched) == [point, recorded]
+    assert point not in str(steps([reporting(LEADER, "blocked", at="11:00:00", moved={})], switched))
+
+
+def test_an_unfinished_import_has_a_finalizer() -> None:
+    assert lines(plan([LEADER], spec={"import": SECTION}, extra=(IMPORT,)), "finalizer") == [
+        "add the finalizer on postgresql/acid-demo (wish needs a cleanup before any deletion)"
     ]
 
 

@@ -135,6 +135,13 @@ class Move:
             workers[-1].close()
         return self.reports[-1].message
 
+    def until(self, text: str) -> bool:
+        """Work until a report contains the text."""
+        seen: list[Report] = []
+        with contextlib.closing(Worker(self.transfer(), seen.append)) as worker:
+            eventually(lambda: text in str([worker.round(), seen]), f"a report says: {text}")
+        return True
+
 
 class Shop:
     """A client that writes to whichever server accepts it. Like some drivers, it overrides the read-only default."""
@@ -165,7 +172,7 @@ class Shop:
         for server in itertools.cycle(self._servers):
             with contextlib.suppress(psycopg.Error), connect(server, self._database, "app") as session:
                 session.read_only = False
-                while not self._stopped.wait(0.01):
+                while not self._stopped.wait(0.03):
                     number = next(numbers)
                     with session.transaction():
                         session.execute(

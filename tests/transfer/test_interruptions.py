@@ -59,6 +59,8 @@ def test_the_worker_is_killed_in_every_phase(service: Server, local: Server, dir
     move = Move.of(local, service, directory, shop, other, way_back=ending == "back")
     with Shop(shop, service, local) as client, Shop(other, service, local) as second:
         assert killed_until(move, "ready", "start")
+        run(service, shop, "ALTER TABLE orders ADD remark text DEFAULT 'none'", "app")
+        assert killed_until(move, "ready", "copy")
         assert killed_until(move, "switched", "switch", stage="switch")
         client.progress()
         assert killed_until(move, "done", "start", stage=ending)
@@ -66,6 +68,7 @@ def test_the_worker_is_killed_in_every_phase(service: Server, local: Server, dir
         second.progress()
     serving = local if ending == "confirm" else service
     client.assert_complete(serving)
+    assert run(serving, shop, "SELECT DISTINCT remark FROM orders") == [("none",)]
     second.assert_complete(serving)
     assert traces(serving, shop) == traces(serving, other) == []
 

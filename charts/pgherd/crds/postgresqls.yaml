@@ -514,11 +514,18 @@ spec:
                       type: string
                     description: Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the
                       URL of an import, or else all except `postgres`.
+                  maxRate:
+                    type: string
+                    pattern: ^[1-9]\d{0,5}[MG]i?$
+                    description: Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By
+                      default, there is no limit. It does not apply while writes are stopped, or to a table whose copy began
+                      without any limit.
                   maxRetainedWal:
                     type: string
                     pattern: ^[1-9]\d{0,5}[MG]i?$
-                    description: WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are
-                      dropped to free the source's disk. Another value starts the copy again.
+                    description: WAL that the source may retain, by default `10Gi`. At half of it, no further table or index
+                      starts. Beyond it, the slot is dropped to free the source's disk, and the copy pauses until this value
+                      changes.
                   method:
                     type: string
                     enum:

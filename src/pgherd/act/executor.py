@@ -25,6 +25,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
+    AbandonTransfer,
     CopyBeside,
     CreateOperation,
     ExchangeData,
@@ -35,6 +36,7 @@ from pgherd.plan.operations.steps import (
     NameData,
     ReadUpgrade,
     RebuildMember,
+    RedirectSecrets,
     ReloadMember,
     RequestBackup,
     RunTransfer,
@@ -163,7 +165,7 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await upgrades.run(clients.kube, step)
         case RequestBackup():
             await operations.request_backup(clients.kube, step)
-        case RunTransfer():
+        case RunTransfer() | RedirectSecrets() | AbandonTransfer():
             await transfers.run(clients.kube, step)
         case CreateOperation():
             await operations.create(clients.kube, step)

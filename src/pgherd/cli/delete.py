@@ -56,14 +56,12 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
 
 
 async def _require_no_transfer(session: Session, name: str) -> None:
-    """Raise PgherdError during an import or export. Only the cluster can drop its slots on the other server."""
+    """Raise PgherdError during an import or export. The deletion would end it without a decision."""
     for operation in await of_cluster(session, name):
         if operation.spec.action in transfer.ACTIONS and operation.status.phase == "Running" and operation.status.steps:
             what = operation.spec.action.lower()
-            fix = (
-                f"pgherd {what} {name} --cancel, or --confirm after the switch; use kubectl if the other server is gone"
-            )
-            raise PgherdError(f"{name} has an unfinished {what}, whose slots would fill a disk. To fix: {fix}")
+            fix = f"pgherd {what} {name} --cancel, or --confirm after the switch; kubectl deletes it anyway"
+            raise PgherdError(f"{name} has an unfinished {what}. To fix: {fix}")
 
 
 async def _archive(session: Session, name: str, resource: Object) -> str:

@@ -18,11 +18,15 @@ UNSTARTED = "unstarted"
 
 
 class TransferReport(Part, frozen=True, kw_only=True):
-    """``token`` identifies the request. ``pgherd_instance.transfer.worker`` lists the phases. ``at`` is a heartbeat."""
+    """``token`` identifies the request. ``pgherd_instance.transfer.worker`` lists the phases. ``at`` is a heartbeat.
+
+    ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
+    """
 
     token: str = ""
     phase: str = ""
     message: str = ""
+    moved: dict[str, str] | None = None
     at: str = ""
 
 

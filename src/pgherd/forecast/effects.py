@@ -32,6 +32,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
+    AbandonTransfer,
     CopyBeside,
     CreateOperation,
     ExchangeData,
@@ -42,6 +43,7 @@ from pgherd.plan.operations.steps import (
     NameData,
     ReadUpgrade,
     RebuildMember,
+    RedirectSecrets,
     ReloadMember,
     RequestBackup,
     RunTransfer,
@@ -128,7 +130,7 @@ def take_effect(world: World, step: Step) -> None:
             _configure_pooler(world, step)
         case RequestBackup():
             _back_up(world)
-        case ReadUpgrade() | ReloadMember() | SetSuperuserPassword() | Wait():
+        case ReadUpgrade() | ReloadMember() | SetSuperuserPassword() | RedirectSecrets() | AbandonTransfer() | Wait():
             return
         case _:
             raise NotImplementedError(type(step).__name__)
@@ -229,7 +231,8 @@ def _drop_previous_data(world: World, step: ForgetFormerData | NameData) -> None
 def _transfer(world: World, step: RunTransfer) -> None:
     """Let the worker reach the requested stage."""
     phase = {"follow": "ready", "switch": "switched"}.get(step.request["stage"], "done")
-    text = json.dumps({"token": step.request["token"], "phase": phase, "message": phase})
+    moved = {"database": "database"} if phase == "switched" else None
+    text = json.dumps({"token": step.request["token"], "phase": phase, "message": phase, "moved": moved})
     world.change_instances(lambda instance: _annotated(instance, transfers.REPORT, text))
 
 

@@ -33,6 +33,7 @@ class Impact(StrEnum):
     RESTART_PRIMARY = "restart of the primary"
     SWITCHOVER = "switchover"
     POOLER = "connections through the pooler end"
+    TRANSFER = "writes pause and move to another server"
     DESTROY = "data is removed"
 
     @property

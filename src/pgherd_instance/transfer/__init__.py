@@ -5,9 +5,10 @@ Invariant: **at most one side accepts writes, and the target opens only when it 
 The program runs in the primary's pod and needs no superuser on the other server. It keeps its state in the databases
 (:mod:`sides`), so it can be killed at any point, and a promoted replica continues from the state that matches its data.
 
-1. :mod:`check` reports obstacles and changes nothing.
+1. :mod:`check` reports obstacles and changes nothing. :mod:`survey` does so before the cluster exists.
 2. :mod:`follow` copies :mod:`roles` and :mod:`definitions`, then the rows by logical :mod:`replication`. A
-   :mod:`fence` keeps clients from writing to the target. :mod:`guard` protects the source.
+   :mod:`fence` keeps clients from writing to the target. :mod:`guard` and :mod:`rate` protect the source.
+   :mod:`changes` replaces the objects that DDL has changed.
 3. :mod:`compare` proves that each table is equal. A table that differs is copied again. A failover of the target can
    lose rows that the source will not send twice, so it voids all results.
 4. :mod:`switch` fences the source, waits for the last change, copies what replication omits (:mod:`direct`), records

@@ -9,8 +9,8 @@ from psycopg import sql
 from pgarchive.progress import readable
 from pgherd_instance.logical_upgrade.obstacles import ALWAYS, LARGE_OBJECTS
 from pgherd_instance.transfer import direct, tables
-from pgherd_instance.transfer.request import PREFIX
-from pgherd_instance.transfer.sides import Database, Link, Transfer
+from pgherd_instance.transfer.request import PREFIX, Request
+from pgherd_instance.transfer.sides import Database, Link
 from pgherd_instance.transfer.tables import Table
 from pgherd_instance.upgrade.obstacles import Obstacle, in_database
 
@@ -48,17 +48,27 @@ CONSUMERS = """
 SELECT slot_name FROM pg_replication_slots
 WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name !~ '_sync_'
 """
+EXTENSIONS = "SELECT extname FROM pg_extension ORDER BY 1"
 UNSUPPORTED = ("citus", "timescaledb")
 
 
-def find(transfer: Transfer, link: Link) -> Iterator[Finding]:
-    source = link.source
+def find(request: Request, link: Link) -> Iterator[Finding]:
+    yield from of_source(request, link.source)
+    yield from _of_target(link)
+    yield from _of_extensions(link)
+
+
+def of_source(request: Request, source: Database) -> Iterator[Finding]:
+    """Yield the findings that do not depend on the target."""
     found, sizes = tables.read(source), tables.sizes(source)
     counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
     yield f"database {source.name}: {counts}"
     yield from _of_rights(source, found)
-    yield from _of_target(link)
-    yield from _of_extensions(link)
+    for (name,) in source.run(EXTENSIONS).fetchall():
+        if name in UNSUPPORTED:
+            yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
+        elif not tables.is_transferred(name) and name not in tables.MONITORING:
+            yield f"the extension {name} belongs to the service and is left out"
     for schema, table, trigger in source.session.execute(ALWAYS).fetchall():
         change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
             sql.Identifier(schema, table), sql.Identifier(trigger)
@@ -72,7 +82,7 @@ def find(transfer: Transfer, link: Link) -> Iterator[Finding]:
         )
     for (name,) in source.run(CONSUMERS, PREFIX).fetchall():
         yield f"the replication slot {name} is not moved; its consumer needs a new one"
-    if transfer.request.replicates:
+    if request.replicates:
         yield from _of_unreplicated(source, found, sizes)
 
 
@@ -93,12 +103,9 @@ def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
 
 def _of_target(link: Link) -> Iterator[Finding]:
     source, target = link.source, link.target
-    if target.name == "postgres" or target.name.startswith("template"):
-        yield Obstacle(f"{target} belongs to the server", f"choose another name: --database {source.name}=NAME")
-        return
     encoding, collation, _, provider, locale = source.run(LOCALE, source.name).fetchall()[0]
     if target.exists() and not target.has_state():
-        if row := target.run(USER_OBJECTS, tables.IGNORED).fetchone():
+        if row := target.run(USER_OBJECTS, tables.ignored(target)).fetchone():
             fix = f"drop that database, or choose another name: --database {source.name}=NAME"
             yield Obstacle(f"{target} is not empty: it has {tables.name_of(*row)}", fix)
         there = target.run(LOCALE, target.name).fetchall()[0]
@@ -120,13 +127,8 @@ def _of_target(link: Link) -> Iterator[Finding]:
 def _of_extensions(link: Link) -> Iterator[Finding]:
     source, server = link.source, link.target.server
     available = {name for (name,) in server.rows("SELECT name FROM pg_available_extensions")}
-    for (name,) in source.run("SELECT extname FROM pg_extension ORDER BY 1").fetchall():
-        if name in UNSUPPORTED:
-            yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
-        elif not tables.is_transferred(name):
-            if name not in tables.MONITORING:
-                yield f"the extension {name} belongs to the service and is left out"
-        elif name not in available:
+    for (name,) in source.run(EXTENSIONS).fetchall():
+        if tables.is_transferred(name) and name not in (*available, *UNSUPPORTED):
             drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
             yield Obstacle(f"{server} lacks the extension {name}", f"install it there, or {drop}")
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import contextlib
 
+import psycopg
 from psycopg import errors, sql
 
 from pgherd_instance.transfer import fence, replication
-from pgherd_instance.transfer.sides import Database, Link, Server
+from pgherd_instance.transfer.sides import Database, Link, Server, Transfer
 
 DISCARDED = "discarded"
 SESSIONS = "SELECT pid FROM pg_stat_activity WHERE datname = %s AND usesysid IS NOT NULL"
@@ -52,6 +53,23 @@ def clean(server: Server) -> None:
             database.run("DROP SCHEMA {name} CASCADE")
     if server.is_local:
         replication.drop_login(server)
+
+
+def abandon(transfer: Transfer) -> None:
+    """Free the other server, because this cluster is being deleted. No database is dropped, and no decision changes.
+
+    Raises psycopg.Error if the other server is unreachable. This cluster's server may be down.
+    """
+    is_undecided = False
+    with contextlib.suppress(psycopg.Error):
+        for database in transfer.local.databases():
+            replication.unsubscribe(database)
+        is_undecided = not any(database.get("stage") for database in transfer.local.databases())
+    for database in transfer.remote.databases():
+        replication.unsubscribe(database)
+        replication.unpublish(database)
+    if is_undecided and not transfer.request.is_export:
+        clean(transfer.remote)
 
 
 def _drop(target: Database) -> None:

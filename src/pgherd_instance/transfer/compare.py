@@ -12,10 +12,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 
 from psycopg import errors, sql
 
-from pgherd_instance.transfer import replication
+from pgherd_instance.transfer import rate, replication
 from pgherd_instance.transfer.sides import Database, Link
 from pgherd_instance.transfer.tables import Table
 
@@ -23,7 +24,8 @@ RANGE = 100_000
 """Key values per range. A table without an integer key is one range."""
 MAX_RANGES = 10_000
 CHECKSUMS = """
-SELECT {range}, count(*), sum(('x' || left(md5(ROW({columns})::text), 16))::bit(64)::bigint) FROM {rows} GROUP BY 1
+SELECT {range}, count(*), sum(('x' || left(md5(ROW({columns})::text), 16))::bit(64)::bigint) FROM {rows} {pauses}
+GROUP BY 1
 """
 SNAPSHOT = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1"
 CATCHES_UP_WITHIN, HELD_FOR = 10.0, 1.0
@@ -50,12 +52,19 @@ def unproven(link: Link, replicated: Sequence[Table]) -> list[Table]:
     return [table for table in replicated if recorded.get(table.name) != f"{now} {table.file}"]
 
 
-def run(link: Link, table: Table, *, is_fenced: bool = False) -> Result | None:
+def rewritten(link: Link, replicated: Sequence[Table]) -> list[Table]:
+    """Return the tables that were equal, and have been truncated or rewritten at the source since."""
+    files = {name: stamp.partition(" ")[2] for name, stamp in link.target.group(RECORD).items() if stamp}
+    return [table for table in replicated if files.get(table.name, table.file) != table.file]
+
+
+def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0) -> Result | None:
     """Compare the table and record the result. Return None if its writers or the lag allowed no common snapshot.
 
-    With ``is_fenced``, the source takes no writes and the target has caught up.
+    With ``is_fenced``, the source takes no writes and the target has caught up. ``max_rate`` is in bytes per second.
     """
     stamp = f"{timeline(link.target)} {table.file}"
+    pauses = rate.pauses(link.target, table, max_rate)
     with link.source.again() as source, link.target.again() as target:
         # Before 12, floats had other digits. Fifteen digits are the same in all versions.
         digits = "0" if min(source.major, target.major) < 12 else "3"
@@ -67,7 +76,7 @@ def run(link: Link, table: Table, *, is_fenced: bool = False) -> Result | None:
             return None
         width = _width(source, table)
         with ThreadPoolExecutor(2) as pool:
-            old, new = pool.map(lambda side: _checksums(side, table, width), (source, target))
+            old, new = pool.map(partial(_checksums, table, width), (source, target), (pauses, sql.SQL("")))
     result = Result(sum(count for count, _ in old.values()), _difference(table, width, old, new))
     link.target.put(RECORD + table.name, "" if result.difference else stamp)
     return result
@@ -100,9 +109,9 @@ def _width(source: Database, table: Table) -> int:
     return max(RANGE, span // MAX_RANGES)
 
 
-def _checksums(side: Database, table: Table, width: int) -> dict[int, tuple[int, int]]:
+def _checksums(table: Table, width: int, side: Database, pauses: sql.Composable) -> dict[int, tuple[int, int]]:
     part = sql.SQL("{} / {}").format(sql.Identifier(table.key), width) if table.key else sql.SQL("0::int")
-    rows = side.run(CHECKSUMS, range=part, columns=table.column_list, rows=table.selection).fetchall()
+    rows = side.run(CHECKSUMS, range=part, columns=table.column_list, rows=table.selection, pauses=pauses).fetchall()
     return {number: (count, checksum) for number, count, checksum in rows}
 
 

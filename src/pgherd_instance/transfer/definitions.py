@@ -2,17 +2,18 @@
 
 ``pg_dump`` provides the statements. Each runs in one transaction with a record of its checksum, so none runs twice.
 The records also show how the source has changed since: logical replication carries no DDL, and without a superuser
-nothing can forbid it. New objects are added. After any other change, the copy starts again (:mod:`follow`).
+nothing can forbid it. New objects are added, and changed ones are replaced (:mod:`changes`).
 """
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import logging
 import re
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import LiteralString
 
@@ -28,15 +29,17 @@ logger = logging.getLogger(__name__)
 
 OMITTED = ("--no-publications", "--no-subscriptions", "--no-security-labels", "--no-tablespaces")
 HEADER = re.compile(
-    r"^--\n-- TOC entry (\d+) \(class \d+ OID \d+\)\n(?:-- Dependencies:.*\n)?"
+    r"^--\n-- TOC entry (\d+) \(class \d+ OID \d+\)\n(?:-- Dependencies:(.*)\n)?"
     r"-- Name: (.*); Type: ([A-Z ]+); Schema: (.*); Owner: .*\n(?:-- Data Pos: .*\n)?--\n",
     re.MULTILINE,
 )
 TRAILER = re.compile(r"^(?:-- Completed on .*\n\n)?--\n-- PostgreSQL database dump complete\n--\n", re.MULTILINE)
 NEXT_SETTINGS = re.compile(r"(?:\n+SET default_\w+ = [^\n]*;)*\s*\Z")
 OWNERSHIP = re.compile(r"^ALTER [^\n]* OWNER TO [^\n]*;\Z", re.MULTILINE)
+DROPS = re.compile(r"^(?:DROP|ALTER|CREATE OR REPLACE VIEW) .*?;$", re.MULTILINE | re.DOTALL)
 CATALOGS = """pg_class pg_attribute pg_attrdef pg_constraint pg_index pg_inherits pg_trigger pg_rewrite pg_policy
 pg_type pg_enum pg_sequence pg_namespace pg_extension pg_description pg_default_acl pg_ts_config_map
+pg_operator pg_cast pg_collation pg_statistic_ext pg_foreign_server pg_foreign_table pg_event_trigger
 """
 OPTIONAL = frozenset({"ACL", "DEFAULT ACL", "COMMENT"})
 """Entries that may refer to an object that is not transferred."""
@@ -48,12 +51,19 @@ SET lock_timeout = 0; SET check_function_bodies = off; SET search_path = ''; SET
 
 @dataclass(frozen=True)
 class Entry:
-    """One object. An ``early`` one is needed before the rows arrive."""
+    """One object. An ``early`` one is needed before the rows arrive.
+
+    ``number`` identifies it within one dump, and ``needs`` are the numbers of the entries that it depends on.
+    """
 
     key: str
     kind: str
     statement: str = field(repr=False)
     early: bool
+    schema: str
+    name: str
+    number: str
+    needs: frozenset[str]
 
     @property
     def checksum(self) -> str:
@@ -86,23 +96,35 @@ class Definitions:
 
 def dump(database: Database) -> list[Entry]:
     """Return the entries in the order of their dependencies. Raises InstanceError if pg_dump fails."""
-    excluded = [f"--exclude-schema={schema}" for schema in (f"{PREFIX}*", *tables.OWN_SCHEMAS)]
+    with archive(database) as file:
+        return entries_of(database, file)
+
+
+@contextlib.contextmanager
+def archive(database: Database) -> Iterator[str]:
+    """Dump the definitions into a temporary file, and yield its name."""
+    excluded = [f"--exclude-schema={schema}" for schema in tables.own_schemas(database)]
     options = ["--schema-only", "--format=custom", "--encoding=UTF8", "--quote-all-identifiers", *OMITTED, *excluded]
     with tempfile.NamedTemporaryFile() as file:
         conninfo = database.server.conninfo(database.name)
         _run(database, "pg_dump", *options, "--lock-wait-timeout=10s", f"--file={file.name}", f"--dbname={conninfo}")
-        script = _run(database, "pg_restore", "--verbose", "--no-tablespaces", "--file=-", file.name)
-        everything = _listed(_run(database, "pg_restore", "--list", file.name))
-        early = _listed(_run(database, "pg_restore", "--list", "--section=pre-data", file.name))
+        yield file.name
+
+
+def entries_of(database: Database, file: str) -> list[Entry]:
+    """Read an :func:`archive`."""
+    script = _run(database, "pg_restore", "--verbose", "--no-tablespaces", "--file=-", file)
+    everything = _listed(_run(database, "pg_restore", "--list", file))
+    early = _listed(_run(database, "pg_restore", "--list", "--section=pre-data", file))
     *_, end = TRAILER.finditer(script)
     _, *parts = HEADER.split(script[: end.start()])
-    numbers = parts[::5]
+    numbers = parts[::6]
     if sorted(numbers) != sorted(everything):
         raise InstanceError(
             f"the dump of {database} does not match its table of contents. To fix: report this as a bug"
         )
     entries: dict[str, Entry] = {}
-    for number, name, kind, schema, text in zip(*(parts[start::5] for start in range(5)), strict=True):
+    for number, needs, name, kind, schema, text in zip(*(parts[start::6] for start in range(6)), strict=True):
         if _is_omitted(kind, name):
             continue
         key = f"{kind} {name}"[:500] + ("" if schema == "-" else f" in schema {schema}")
@@ -112,8 +134,18 @@ def dump(database: Database) -> list[Entry]:
         # The target finds changed rows through the index of the replica identity.
         is_identity = kind in ("INDEX", "CONSTRAINT") and bool(re.search("PRIMARY KEY|REPLICA IDENTITY", statement))
         # Attaching a partition creates the indexes that it lacks, and their own entries would then fail.
-        entries[key] = Entry(key, kind, statement, (number in early and kind != "TABLE ATTACH") or is_identity)
+        is_early = (number in early and kind != "TABLE ATTACH") or is_identity
+        entries[key] = Entry(key, kind, statement, is_early, schema, name, number, frozenset((needs or "").split()))
     return list(entries.values())
+
+
+def drop_statements(database: Database, file: str, entries: Collection[Entry]) -> list[str]:
+    """Return the statements that drop these entries of the :func:`archive`, dependent objects first."""
+    with tempfile.NamedTemporaryFile("w") as listing:
+        listing.write("".join(f"{entry.number};\n" for entry in entries))
+        listing.flush()
+        script = _run(database, "pg_restore", "--clean", "--if-exists", f"--use-list={listing.name}", "--file=-", file)
+    return DROPS.findall(script.partition("--\n-- Name: ")[0])
 
 
 def checksum(entries: Sequence[Entry]) -> str:
@@ -126,10 +158,10 @@ def missing(entries: Sequence[Entry], target: Database) -> list[Entry]:
     return [entry for entry in entries if entry.key not in restored]
 
 
-def changed(entries: Sequence[Entry], target: Database) -> str:
-    """Name an object that was altered or dropped since the target got it; empty if there is none."""
+def changed(entries: Sequence[Entry], target: Database) -> list[str]:
+    """Return the keys of the objects that were altered or dropped since the target got them."""
     present = {entry.key: entry.checksum for entry in entries}
-    return next((key for key, recorded in target.group(RECORD).items() if present.get(key) != recorded), "")
+    return [key for key, recorded in target.group(RECORD).items() if present.get(key) != recorded]
 
 
 def restore(entries: Sequence[Entry], target: Database, *, may_defer: bool = False) -> None:

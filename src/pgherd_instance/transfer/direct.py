@@ -99,7 +99,7 @@ def copy_large_objects(link: Link) -> None:
 
 def refresh_views(link: Link) -> None:
     """Refresh the materialized views that the source has populated. One that reads another is tried again."""
-    waiting = link.source.run(VIEWS, tables.IGNORED).fetchall()
+    waiting = link.source.run(VIEWS, tables.ignored(link.source)).fetchall()
     while waiting:
         postponed, reason = [], ""
         for view in waiting:

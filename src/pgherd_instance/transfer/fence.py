@@ -11,6 +11,7 @@ server. Sessions read it only at login, so they are disconnected.
 from __future__ import annotations
 
 import contextlib
+import secrets
 import time
 from typing import LiteralString
 
@@ -72,12 +73,19 @@ def is_closed(database: Database) -> bool:
     return bool(database.get("closed"))
 
 
-def close(database: Database) -> None:
-    """Refuse new writes. Call :func:`drain` to wait for those that are running."""
+def close(database: Database) -> str:
+    """Refuse new writes, and return a token for :func:`has_held`. Call :func:`drain` to wait for running writes."""
+    token = secrets.token_hex(8)
     with database.session.transaction():
         database.run(FUNCTION, body=sql.Literal(REFUSES))
         database.run("ALTER DATABASE {it} SET default_transaction_read_only = on", it=sql.Identifier(database.name))
-        database.put("closed", "true")
+        database.put("closed", token)
+    return token
+
+
+def has_held(database: Database, token: str) -> bool:
+    """True if nothing has opened the fence since :func:`close`, such as the worker of a previous primary."""
+    return database.get("closed") == token
 
 
 def drain(database: Database) -> None:

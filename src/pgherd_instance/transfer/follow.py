@@ -9,16 +9,26 @@ from __future__ import annotations
 import logging
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from psycopg import errors, sql
-
 from pgarchive.progress import duration, readable
-from pgherd_instance.transfer import cleanup, compare, definitions, direct, fence, guard, replication, roles, tables
-from pgherd_instance.transfer.check_database import LOCALE
+from pgherd_instance.transfer import (
+    changes,
+    cleanup,
+    compare,
+    definitions,
+    direct,
+    fence,
+    guard,
+    rate,
+    replication,
+    roles,
+    tables,
+)
 from pgherd_instance.transfer.definitions import Definitions, Entry
+from pgherd_instance.transfer.new_database import create_database
 from pgherd_instance.transfer.sides import Link, Transfer
 from pgherd_instance.transfer.tables import Table
 
@@ -29,14 +39,21 @@ STUCK_AFTER = 10
 """Observations of a new or missing apply worker, without progress, after which it counts as failing."""
 TRIES = 3
 """Attempts to compare a busy table, and copies of a table that keeps differing."""
-PROVIDERS = {"i": "LOCALE_PROVIDER icu ICU_LOCALE {}", "b": "LOCALE_PROVIDER builtin BUILTIN_LOCALE {}", "c": ""}
+MEASURED_FOR = 5.0
+"""Seconds of copying before the remaining time is estimated."""
+AT_ONCE, BATCH = 2, 256 * 2**20
+"""Tables that are handed to the subscription at a time. More are handed over while they total at most these bytes."""
 
 
 class Report(NamedTuple):
-    """A phase (:mod:`worker`) with a sentence for the user."""
+    """A phase (:mod:`worker`) with a sentence for the user.
+
+    ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
+    """
 
     phase: str
     message: str
+    moved: Mapping[str, str] | None = None
 
 
 Say = Callable[[Report], None]
@@ -56,7 +73,7 @@ class Follower:
         self._began: tuple[float, int] | None = None
 
     def discard_if_outdated(self) -> Report | None:
-        """Drop a copy that can no longer become equal. Return a report if the next one must wait."""
+        """Drop the parts of the copy that can no longer become equal. Return a report if the next steps must wait."""
         link, limit = self.link, self._transfer.request.max_retained_wal
         if link.source.get(guard.EXCEEDED) == str(limit):
             cleanup.discard(link)
@@ -66,7 +83,17 @@ class Follower:
             return Report("paused", f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
         if link.source.get(guard.EXCEEDED):
             link.source.forget(guard.EXCEEDED)
-        if link.target.has_state() and (reason := self._outdated()):
+        if not link.target.has_state():
+            return None
+        reason = self._outdated()
+        if not reason and (keys := changes.pending(self.definitions.of(link.source), link.target)):
+            self._say(waiting := self._report("copy", f"replacing {keys[0]}, which has changed"))
+            self._connect()
+            outcome = changes.remove(link, self.definitions.of(link.source), self._is_current)
+            if outcome == changes.BEHIND and self._failures < STUCK_AFTER:
+                return waiting
+            reason = "" if outcome == changes.REMOVED else f"{keys[0]} has changed"
+        if reason:
             logger.warning("copying %s again, because %s", link.source, reason)
             link.source.begin()
             link.source.put("again", reason)
@@ -80,8 +107,6 @@ class Follower:
             return link.source.get("again") or "the previous copy was dropped"
         if link.target.get("method") != self._transfer.request.method:
             return "the method has changed"
-        if key := definitions.changed(self.definitions.of(link.source), link.target):
-            return f"{key} has changed"
         if replication.subscription(link.target) and not (link.source.has_state() and replication.has_slot(link)):
             return "its replication slot was lost"
         if self._failures >= STUCK_AFTER and link.target.get("failed over"):
@@ -95,19 +120,20 @@ class Follower:
         missing = definitions.missing(entries, link.target)
         if early := [entry for entry in missing if entry.early]:
             self._say(self._report("copy", "copying roles and definitions"))
-            roles.copy(link)
+            roles.copy(link, self._transfer.request)
             definitions.restore(early, link.target)
         fence.install(link.target)
         if not self._transfer.request.replicates:
             return Report("ready", "the definitions are copied; the rows are copied during the switch")
         present = {table.name for table in tables.read(link.target)}
         replicated = [table for table in tables.replicated(link.source) if table.name in present]
-        self._subscribe(replicated)
+        self._subscribe()
+        self._withdraw_broken(replicated)
+        held = self._start_copies(replicated)
         is_current = self._is_current()
-        if waiting := self._copying(replicated) or self._lagging(is_current=is_current):
+        if waiting := held or self._copying(replicated) or self._lagging(is_current=is_current):
             return waiting
-        self._complete([entry for entry in missing if not entry.early])
-        return self._compare(replicated)
+        return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
     def _report(self, phase: str, text: str) -> Report:
         again = self.link.source.get("again")
@@ -120,7 +146,7 @@ class Follower:
         if not target.has_state():
             is_new = not target.exists()
             if is_new:
-                _create_database(self.link)
+                create_database(self.link)
             method = self._transfer.request.method
             target.begin(
                 source=source.name, method=method, created="true" if is_new else "", timeline=compare.timeline(target)
@@ -129,38 +155,86 @@ class Follower:
         if not fence.is_closed(target):
             fence.close(target)
 
-    def _subscribe(self, replicated: Sequence[Table]) -> None:
-        """Make the subscription cover these tables. A table that is withdrawn is emptied and copied again."""
+    def _subscribe(self) -> None:
         link = self.link
         if not replication.subscription(link.target):
             self._say(self._report("copy", "waiting for the source's running transactions to end"))
             replication.publish(link)
             replication.create_slot(link)
             replication.subscribe(self._transfer, link, copy=True)
-        elif not self._is_connected:
-            replication.reconnect(self._transfer, link)
-        self._is_connected = True
-        replication.enable(link)
+            self._is_connected = True
+        self._connect()
+
+    def _connect(self) -> None:
+        """Make an existing subscription run with this worker's address and login."""
+        if not self._is_connected and replication.subscription(self.link.target):
+            replication.reconnect(self._transfer, self.link)
+            self._is_connected = True
+        replication.enable(self.link)
+
+    def _withdraw_broken(self, replicated: Sequence[Table]) -> None:
+        """Take the tables out of the subscription whose copy must start again."""
+        link = self.link
         subscribed = replication.subscribed(link)
+        unfinished = [table for table in replicated if not subscribed.get(table.name)]
         if link.target.get("timeline") != (timeline := compare.timeline(link.target)):
             # The copy of a table may depend on a slot that the previous primary has already dropped.
             replication.disconnect(link.source)
-            replication.withdraw(link.source, [table for table in replicated if not subscribed.get(table.name)])
+            replication.withdraw(link.source, unfinished)
             link.target.put("failed over", "true")
             link.target.put("timeline", timeline)
-        published = replication.published(link.source)
-        if subscribed.keys() - published:
+        if exceeded := link.source.get(guard.COPY_EXCEEDED):
+            replication.withdraw(link.source, unfinished)
+        if self._failures >= TRIES:
+            # PostgreSQL 10 omits TRUNCATE, so new rows can collide with those that it has removed.
+            replication.withdraw(link.source, compare.rewritten(link, replicated))
+        if subscribed.keys() - replication.published(link.source):
             replication.refresh(link)
-            subscribed = replication.subscribed(link)
-        new = [table for table in replicated if table.name not in subscribed]
-        for table in new:
+        if exceeded not in ("", str(self._transfer.request.max_retained_wal)):
+            link.source.forget(guard.COPY_EXCEEDED)
+
+    def _start_copies(self, replicated: Sequence[Table]) -> Report | None:
+        """Hand the next tables to the subscription. Return a report if they must wait."""
+        link, request = self.link, self._transfer.request
+        subscribed, published = replication.subscribed(link), replication.published(link.source)
+        rate.store(link.target, request.max_rate)
+        waiting = [table for table in replicated if table.name not in subscribed]
+        if waiting and (limit := link.source.get(guard.COPY_EXCEEDED)):
+            problem = f"the copy of a table made {link.source.server} retain more than {readable(int(limit))} of WAL"
+            kept = f"{sum(subscribed.values())} of {len(replicated)} tables are complete and keep following"
+            return self._report("paused", f"{problem}; {kept}. To fix: raise --max-retained-wal")
+        if not waiting or self._failures >= STUCK_AFTER:
+            return None
+        if held := self._backlog():
+            return held
+        sizes = tables.sizes(link.source)
+        running = [sizes.get(name, 0) for name, is_ready in subscribed.items() if not is_ready]
+        # A refresh subscribes to every published table, so those come first and are always prepared.
+        waiting.sort(key=lambda table: (table.name not in published, sizes.get(table.name, 0)))
+        chosen = []
+        for table in waiting:
+            running.append(sizes.get(table.name, 0))
+            if table.name in published or len(running) <= AT_ONCE or sum(running) <= BATCH:
+                chosen.append(table)
+        for table in chosen:
             link.target.forget(compare.RECORD + table.name)
+            link.target.forget("analyzed")
             direct.clear(link.target, table)
-        for table in new:
+            if request.max_rate:
+                rate.install(link.target, table)
             if table.name not in published:
                 replication.add(link.source, table)
-        if new:
+        if chosen:
             replication.refresh(link)
+        return None
+
+    def _backlog(self) -> Report | None:
+        """Return a report if the source retains half of the allowed WAL, so that no more work should start."""
+        retained, limit = guard.backlog(self.link), self._transfer.request.max_retained_wal
+        if retained <= limit // 2:
+            return None
+        problem = f"the source retains {readable(retained)} of at most {readable(limit)} of WAL"
+        return self._report("copy", f"{problem}; further tables and indexes wait until the target has caught up")
 
     def _is_current(self) -> bool:
         is_current, worker = replication.catches_up(self.link, 2.0), replication.apply_worker(self.link)
@@ -179,8 +253,8 @@ class Follower:
         self._began = began, before = self._began or (time.monotonic(), done)
         total = sum(sizes.values())
         text = f"copied {len(ready)} of {len(replicated)} tables, {readable(done)} of {readable(total)}"
-        if before < done < total:
-            text += f", {duration((total - done) * (time.monotonic() - began) / (done - before))} left"
+        if before < done < total and (elapsed := time.monotonic() - began) > MEASURED_FOR:
+            text += f", {duration((total - done) * elapsed / (done - before))} left"
         if failed := replication.failed_copies(self.link):
             text += f"; {failed} attempts failed, and the log of {self.link.target.server} shows why"
         return self._report("copy", text)
@@ -192,16 +266,24 @@ class Follower:
             None if is_current else self._report("copy", f"catching up, {readable(replication.lag(self.link))} behind")
         )
 
-    def _complete(self, late: Sequence[Entry]) -> None:
+    def _complete(self, late: Sequence[Entry]) -> Report | None:
+        """Create the remaining objects. An index blocks the changes of its table, so each waits for a backlog."""
         target = self.link.target
+        rate.remove(target)
         deferred = target.group(definitions.DEFERRED)
         if late := [entry for entry in late if entry.key not in deferred]:
             self._say(self._report("copy", f"creating {len(late)} indexes, constraints and other objects"))
-            create_late(self.link, late, may_defer=True)
+            indexes = [entry for entry in late if entry.is_index]
+            for start in range(0, len(indexes), INDEX_JOBS):
+                if waiting := self._backlog():
+                    return waiting
+                create_late(self.link, indexes[start : start + INDEX_JOBS])
+            create_late(self.link, [entry for entry in late if not entry.is_index], may_defer=True)
         if not target.get("analyzed"):
             with replication.patiently(target):
                 target.run("ANALYZE")
             target.put("analyzed", "true")
+        return None
 
     def _compare(self, replicated: Sequence[Table]) -> Report:
         link = self.link
@@ -211,7 +293,7 @@ class Follower:
             if self._repairs[attempt] >= TRIES:
                 return self._report("blocked", link.target.get("difference"))
             self._say(self._report("compare", f"comparing {table.name}, table {number + 1} of {len(unproven)}"))
-            result = compare.run(link, table)
+            result = compare.run(link, table, max_rate=self._transfer.request.max_rate)
             if result is None:
                 self._busy[table.name] += 1
             elif result.difference:
@@ -237,24 +319,3 @@ def create_late(link: Link, late: Sequence[Entry], *, may_defer: bool = False) -
         indexes = [entry for entry in late if entry.is_index]
         list(pool.map(lambda entry: definitions.restore([entry], link.target), indexes))
     definitions.restore([entry for entry in late if not entry.is_index], link.target, may_defer=may_defer)
-
-
-def _create_database(link: Link) -> None:
-    """Create the target with the source's encoding, and with its locale if the server has that."""
-    encoding, collation, ctype, provider, locale = link.source.run(LOCALE, link.source.name).fetchall()[0]
-    plain = sql.SQL("LC_COLLATE {} LC_CTYPE {} ").format(collation, ctype)
-    locales = (
-        plain + sql.SQL(PROVIDERS[provider]).format(locale),
-        plain,
-        sql.SQL(""),
-        sql.SQL("LC_COLLATE 'C' LC_CTYPE 'C'"),
-    )
-    create = sql.SQL("CREATE DATABASE {} TEMPLATE template0 ENCODING {} {}")
-    with link.target.server.connect() as session:
-        for options in locales:
-            try:
-                session.execute(create.format(sql.Identifier(link.target.name), encoding, options))
-                return
-            except (errors.WrongObjectType, errors.InvalidParameterValue, errors.FeatureNotSupported):
-                if options is locales[-1]:
-                    raise

@@ -1,6 +1,7 @@
 """Protects the publishing server, in a thread of its own, because the other steps can block for hours.
 
-* If the slots retain more WAL than the limit, they are dropped. Only that frees the disk; a pause alone would fill it.
+* A slot that retains more WAL than the limit is dropped. Only that frees the disk; a pause alone would fill it. If it
+  is the slot of one table's copy, the finished tables keep following. At half the limit, no new work starts.
 * If a published table loses its replica identity, it is withdrawn, because PostgreSQL rejects its updates.
 """
 
@@ -14,13 +15,13 @@ import psycopg
 from psycopg import sql
 
 from pgherd_instance.transfer import replication
-from pgherd_instance.transfer.sides import Database, first_line
+from pgherd_instance.transfer.sides import Database, Link, first_line
 
 logger = logging.getLogger(__name__)
 
 INTERVAL = 2.0
-EXCEEDED = "exceeded"
-"""Key of the state. Its value is the limit that was exceeded."""
+EXCEEDED, COPY_EXCEEDED = "exceeded", "copy exceeded"
+"""Keys of the state, for the main slot and for that of a table's copy. The value is the limit that was exceeded."""
 WITHOUT_IDENTITY = """
 SELECT n.nspname, c.relname FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
 JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
@@ -61,13 +62,21 @@ class Guard:
             database.close()
 
 
+def backlog(link: Link) -> int:
+    """Return the bytes of retained WAL that waiting can free: the lag, or that of the oldest copy of a table."""
+    copies = (retained or 0 for slot, _, retained in replication.slots(link.source) if replication.is_of_copy(slot))
+    return max([replication.lag(link), *copies])
+
+
 def protect(source: Database, limit: int) -> None:
     if not source.has_state():
         return
-    if any((retained or 0) > limit for _, _, retained in replication.slots(source)):
-        try:
-            source.put(EXCEEDED, str(limit))
-        finally:  # a full disk may refuse the record
-            replication.drop_slots(source)
+    for slot, _, retained in replication.slots(source):
+        if (retained or 0) > limit:
+            is_of_copy = replication.is_of_copy(slot)
+            try:
+                source.put(COPY_EXCEEDED if is_of_copy else EXCEEDED, str(limit))
+            finally:  # a full disk may refuse the record
+                replication.drop_slots(source, slot if is_of_copy else "")
     for row in source.run(WITHOUT_IDENTITY, source.server.name).fetchall():
         source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=sql.Identifier(*row))

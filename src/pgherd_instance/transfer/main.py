@@ -1,7 +1,8 @@
-"""``transfer check|compare|start``, with a :class:`Request` as JSON on standard input.
+"""``transfer check|compare|start|abandon``, with a :class:`Request` as JSON on standard input.
 
 ``check`` and ``compare`` print their result as JSON. ``start`` leaves a worker running in the background, which reports
 in an annotation of the pod. It does nothing if a worker has the same request, and replaces a worker with another one.
+``abandon`` stops the worker and frees the other server before the cluster is deleted.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.bootstrap import post_init
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import connection
-from pgherd_instance.transfer import check, compare, replication, switch, tables
+from pgherd_instance.transfer import check, cleanup, compare, replication, switch, tables
 from pgherd_instance.transfer.follow import Report
 from pgherd_instance.transfer.request import Request
 from pgherd_instance.transfer.sides import Server, Transfer, first_line
@@ -53,16 +54,26 @@ def main(arguments: Sequence[str]) -> int:
         _start(text, directory)
     elif mode == "work":
         _work(request, directory)
-    elif mode in ("check", "compare"):
-        transfer = _transfer(request, directory, f"{request.name}_{mode}")
+    elif mode in ("check", "compare", "abandon"):
         try:
-            result = dataclasses.asdict(check.run(transfer)) if mode == "check" else {"tables": compared(transfer)}
+            sys.stdout.write(json.dumps(_once(mode, request, directory)))
         except psycopg.Error as error:
             raise InstanceError(first_line(error)) from None
-        sys.stdout.write(json.dumps(result))
     else:
-        raise InstanceError("usage: transfer check|compare|start")
+        raise InstanceError("usage: transfer check|compare|start|abandon")
     return 0
+
+
+def _once(mode: str, request: Request, directory: Path) -> dict[str, object]:
+    if mode == "abandon":
+        # The Secret may have been deleted together with the cluster.
+        if not request.url and (directory / "url").is_file():
+            request = dataclasses.replace(request, url=(directory / "url").read_text())
+        _stop(directory)
+        cleanup.abandon(_transfer(request, directory))
+        return {}
+    transfer = _transfer(request, directory, f"{request.name}_{mode}")
+    return dataclasses.asdict(check.run(transfer)) if mode == "check" else {"tables": compared(transfer)}
 
 
 def compared(transfer: Transfer) -> list[dict[str, object]]:
@@ -75,7 +86,8 @@ def compared(transfer: Transfer) -> list[dict[str, object]]:
             if not replication.subscription(link.target) or not all(subscribed.values()):
                 raise InstanceError(f"{link.target} is not following {link.source.server}, so it cannot be compared")
             for table in tables.replicated(link.source):
-                result = compare.run(link, table) if table.name in subscribed else None
+                is_copied = table.name in subscribed
+                result = compare.run(link, table, max_rate=transfer.request.max_rate) if is_copied else None
                 found = dataclasses.asdict(result) if result else {"rows": None, "difference": ""}
                 results.append({"database": link.source.name, "table": table.name, **found})
     return results
@@ -93,21 +105,20 @@ def _become_owner() -> None:
 
 def _transfer(request: Request, directory: Path, application: str = "") -> Transfer:
     programs = connection.programs()
-    local = Server(connection.local(), request.name, programs, is_local=True, application=application)
+    _, over_network = connection.replication()
+    address = {key: over_network[key] for key in ("host", "port")}
+    local = Server(
+        connection.local(), request.name, programs, is_local=True, application=application, for_clients=address
+    )
     return Transfer(request, local, Server.of_url(request, programs, application), directory)
 
 
 def _start(text: str, directory: Path) -> None:
     _transfer(Request.parse(text), directory)  # reports an invalid URL to the caller
     digest, record = hashlib.sha256(text.encode()).hexdigest(), directory / "request"
-    if lock.is_held(directory):
-        if record.is_file() and record.read_text() == digest:
-            return
-        # The worker may be killed at any point. Its group includes pg_dump and psql.
-        with contextlib.suppress(ProcessLookupError, ValueError):
-            os.killpg(int((directory / "lock").read_text()), signal.SIGKILL)
-        while lock.is_held(directory):
-            time.sleep(replication.POLL_INTERVAL)
+    if lock.is_held(directory) and record.is_file() and record.read_text() == digest:
+        return
+    _stop(directory)
     directory.mkdir(mode=0o700, exist_ok=True)
     record.write_text(digest)
     with (directory / "log").open("ab") as log:
@@ -121,6 +132,15 @@ def _start(text: str, directory: Path) -> None:
     # Until the worker has the lock, another request would start a second one.
     while worker.poll() is None and not lock.is_held(directory):
         time.sleep(0.1)
+
+
+def _stop(directory: Path) -> None:
+    """Kill the worker, which is safe at any point. Its group includes pg_dump and psql."""
+    if lock.is_held(directory):
+        with contextlib.suppress(ProcessLookupError, ValueError):
+            os.killpg(int((directory / "lock").read_text()), signal.SIGKILL)
+        while lock.is_held(directory):
+            time.sleep(replication.POLL_INTERVAL)
 
 
 def _work(request: Request, directory: Path) -> None:
@@ -139,12 +159,15 @@ def _work(request: Request, directory: Path) -> None:
         reporter = _Reporter(Store(connection.patroni()), request.token)
         try:
             replication.store_password(transfer)
+            (directory / "url").touch(0o600)
+            (directory / "url").write_text(request.url)
             Worker(transfer, reporter.say, prepare).run(goes_on)
         except Exception as error:
             reporter.say(Report("interrupted", f"unexpected {type(error).__name__}; see {directory}/log in the pod"))
             raise
         finally:
-            (directory / "pgpass").unlink(missing_ok=True)
+            for name in ("pgpass", "url"):
+                (directory / name).unlink(missing_ok=True)
 
 
 def _is_primary(local: Server) -> bool:
@@ -169,7 +192,7 @@ class _Reporter:
     def say(self, report: Report) -> None:
         with self._lock:
             self._latest = report
-            if report.phase != self._written.phase:
+            if (report.phase, report.moved) != (self._written.phase, self._written.moved):
                 self._write()
 
     def _repeat(self) -> None:
@@ -181,8 +204,7 @@ class _Reporter:
 
     def _write(self) -> None:
         self._written, self._written_at = self._latest, time.monotonic()
-        phase, message = self._latest
+        phase, message, moved = self._latest
         at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        self._store.annotate(
-            REPORT, {"token": self._token, "phase": phase, "message": message[:LONGEST_MESSAGE], "at": at}
-        )
+        report = {"token": self._token, "phase": phase, "message": message[:LONGEST_MESSAGE], "moved": moved, "at": at}
+        self._store.annotate(REPORT, report)

@@ -80,6 +80,7 @@ def add(source: Database, table: Table) -> None:
 
 
 def withdraw(source: Database, unwanted: Sequence[Table]) -> None:
+    """Stop publishing these tables. The follower empties them at the target and copies them again."""
     present = published(source)
     for table in unwanted:
         if table.name in present:
@@ -111,10 +112,17 @@ def disconnect(source: Database) -> None:
         source.run("SELECT pg_terminate_backend(%s::int)", pid)
 
 
-def drop_slots(source: Database) -> None:
+def is_of_copy(slot: str) -> bool:
+    """True for the slot of one table's initial copy."""
+    return "_sync_" in slot
+
+
+def drop_slots(source: Database, only: str = "") -> None:
+    """Drop all slots, or the named one."""
     deadline = time.monotonic() + RELEASED_WITHIN
-    while present := slots(source):
-        disconnect(source)
+    while present := [slot for slot in slots(source) if only in ("", slot[0])]:
+        for _, pid, _ in present:
+            source.run("SELECT pg_terminate_backend(%s::int)", pid)
         try:
             with contextlib.suppress(errors.UndefinedObject):
                 source.run("SELECT pg_drop_replication_slot(%s)", present[0][0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 
 from pgherd_instance.errors import InstanceError
@@ -17,6 +18,8 @@ class Request:
     * ``url`` connects to the other server and contains its password.
     * ``databases`` are names or ``SOURCE=TARGET``. The default is the database in the URL of a source, or else all.
     * ``stage`` is ``follow``, ``switch``, ``back``, ``confirm``, or ``end`` after the manifest's section was removed.
+    * ``max_rate`` limits the bytes per second that the copy and the comparison read; 0 is no limit.
+    * ``logins`` are those of the applications, each as (Secret, user, password, database or empty).
     * ``address`` is the ``HOST:PORT`` at which the other server reaches this cluster.
     """
 
@@ -28,6 +31,8 @@ class Request:
     method: str = "logical"
     stage: str = "follow"
     max_retained_wal: int = 10 * 2**30
+    max_rate: int = 0
+    logins: Sequence[Sequence[str]] = field(default=(), repr=False)
     address: str = ""
     way_back: bool = False
 

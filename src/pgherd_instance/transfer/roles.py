@@ -9,12 +9,13 @@ from __future__ import annotations
 import contextlib
 import logging
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import psycopg
 from psycopg import errors, sql
 
-from pgherd_instance.transfer.request import PREFIX
+from pgherd_instance.transfer import logins
+from pgherd_instance.transfer.request import PREFIX, Request
 from pgherd_instance.transfer.services import SERVICE_ROLE
 from pgherd_instance.transfer.sides import Database, Link, first_line
 
@@ -42,7 +43,6 @@ WHERE d.datname = current_database()
 """
 OWNER = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()"
 FLAGS = ("INHERIT", "CREATEDB", "CREATEROLE", "BYPASSRLS")
-CREATED = "role:"
 
 
 @dataclass(frozen=True)
@@ -70,8 +70,12 @@ def read(source: Database) -> list[Role]:
     return roles
 
 
-def copy(link: Link) -> None:
-    """Create the missing roles, and update those that this transfer has created."""
+def copy(link: Link, request: Request) -> None:
+    """Create the missing roles, and update those that this transfer has created.
+
+    If the source hides a password, that of an application's Secret is used. The check has tried it at the source.
+    """
+    known = {login.user: login.password for login in logins.of(request, [link.source.name])}
     source, target = link.source, link.target
     present = {name for (name,) in target.run("SELECT rolname FROM pg_roles").fetchall()}
     is_superuser = target.value("SHOW is_superuser") == "on"
@@ -80,11 +84,19 @@ def copy(link: Link) -> None:
         with _tolerated(target, f"role {role.name}"):
             if role.name not in present:
                 target.run("CREATE ROLE {it}", it=it)
-                target.put(CREATED + role.name, "true")
+                target.put(logins.CREATED + role.name, "true")
                 if not is_superuser:  # only a member of a role can give it objects
                     target.run("GRANT {it} TO CURRENT_USER", it=it)
-        if target.get(CREATED + role.name):
+        if target.get(logins.CREATED + role.name):
             _update(target, role)
+        if (
+            role.name in known
+            and role.can_login
+            and not role.password
+            and role.name in logins.created_roles(target.server)
+        ):
+            verifier = target.session.pgconn.encrypt_password(known[role.name].encode(), b"", b"scram-sha-256")
+            _update(target, replace(role, password=verifier.decode()))
     powerful = {name for (name,) in target.run(POWERFUL).fetchall()}
     for group, member, is_admin in source.run(MEMBERS).fetchall():
         is_system = member.startswith(("pg_", PREFIX)) or SERVICE_ROLE.fullmatch(member)

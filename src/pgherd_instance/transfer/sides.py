@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator, Mapping, Sequence
+import threading
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -44,13 +45,18 @@ PUT: LiteralString = "INSERT INTO {name}.state VALUES (%s, %s) ON CONFLICT (key)
 
 @dataclass(frozen=True)
 class Server:
-    """``libpq`` holds the connection keywords. ``name`` is :attr:`Request.name`. ``programs`` contains ``pg_dump``."""
+    """``libpq`` holds the connection keywords. ``name`` is :attr:`Request.name`. ``programs`` contains ``pg_dump``.
+
+    ``for_clients`` are the keywords that differ for applications, which cannot use a socket.
+    """
 
     libpq: Mapping[str, str] = field(repr=False)
     name: str
     programs: Path
     is_local: bool = False
     application: str = ""
+    for_clients: Mapping[str, str] = field(default_factory=dict)
+    _kept: dict[int, Session] = field(default_factory=dict, repr=False, compare=False)
 
     @classmethod
     def of_url(cls, request: Request, programs: Path, application: str = "") -> Server:
@@ -91,9 +97,20 @@ class Server:
         return session
 
     def rows(self, query: LiteralString, *parameters: object) -> list[tuple[Any, ...]]:
-        """Run one query in a session of its own."""
-        with self.connect() as session:
+        """Run one query in a session of its own, or in that of :meth:`one_session`."""
+        kept = self._kept.get(threading.get_ident())
+        with contextlib.nullcontext(kept) if kept else self.connect() as session:
             return session.execute(query, parameters or None).fetchall()
+
+    @contextlib.contextmanager
+    def one_session(self) -> Iterator[None]:
+        """Run this thread's :meth:`rows` in one session, because a login costs more than most queries."""
+        with self.connect() as session:
+            self._kept[threading.get_ident()] = session
+            try:
+                yield
+            finally:
+                del self._kept[threading.get_ident()]
 
     def databases(self) -> Iterator[Database]:
         """Yield the databases that have a state of this transfer. Each is closed when the next one is requested."""
@@ -210,18 +227,19 @@ class Transfer:
         pairs = {database.get("source"): database.name for database in self.target.databases()}
         pairs.pop("", None)
         if not any(database.get("stage") for database in self.target.databases()):
-            for entry in self._requested():
-                source, _, target = entry.partition("=")
-                pairs.setdefault(source, target or source)
+            for source, target in requested(self.request, self.source):
+                pairs.setdefault(source, target)
         return [Link(Database(self.source, old), Database(self.target, new)) for old, new in sorted(pairs.items())]
 
-    def _requested(self) -> Sequence[str]:
-        if self.request.databases:
-            return self.request.databases
-        in_url = self.source.libpq.get("dbname", "postgres")
-        if in_url != "postgres":
-            return [in_url]
-        return [name for (name,) in self.source.rows(DATABASES) if name not in {"postgres", *SERVICE_DATABASES}]
+
+def requested(request: Request, source: Server) -> list[tuple[str, str]]:
+    """Return the names of each requested database at the source and at the target."""
+    if request.databases:
+        return [(old, new or old) for old, _, new in (entry.partition("=") for entry in request.databases)]
+    in_url = source.libpq.get("dbname", "postgres")
+    if in_url != "postgres":
+        return [(in_url, in_url)]
+    return [(name, name) for (name,) in source.rows(DATABASES) if name not in {"postgres", *SERVICE_DATABASES}]
 
 
 def first_line(error: Exception) -> str:

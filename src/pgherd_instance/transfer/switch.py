@@ -14,7 +14,7 @@ import psycopg
 
 from pgarchive.progress import readable
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.transfer import compare, definitions, direct, fence, guard, replication, roles, tables
+from pgherd_instance.transfer import compare, definitions, direct, fence, guard, logins, replication, roles, tables
 from pgherd_instance.transfer.definitions import Definitions
 from pgherd_instance.transfer.follow import Follower, create_late
 from pgherd_instance.transfer.sides import Database, Link, Transfer
@@ -51,13 +51,15 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
     request, links = transfer.request, [follower.link for follower in followers]
     baselines = {link.target.name: Definitions() for link in links}
     for link in links:
-        roles.copy(link)
+        roles.copy(link, request)
         fence.install(link.source)
         if request.replicates:
             direct.refresh_views(link)
         if request.way_back:
             _prepare_way_back(transfer, link)
             baselines[link.target.name].of(link.target)
+    if refused := next(logins.obstacles_at_target(transfer, links), None):
+        raise InstanceError(str(refused))
     for follower in followers:
         follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
     with _paused(links, replicates=request.replicates) as began:
@@ -66,7 +68,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
             late = definitions.missing(entries, link.target)
             expected = link.target.group(definitions.DEFERRED)
             new = (one.key for one in late if one.early or (request.replicates and one.key not in expected))
-            if key := definitions.changed(entries, link.target) or next(new, ""):
+            if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
                 raise InstanceError(f"{key} has just changed in {link.source}")
             _copy_the_rest(link, replicates=request.replicates)
             create_late(link, late)
@@ -76,6 +78,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
             link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
             replication.create_slot(link.back, SLOT_WITHIN)
     links[0].target.put("stage", SWITCHED)
+    _await_replicas(links[0].target)
     return began
 
 
@@ -96,6 +99,7 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
                 raise InstanceError(reason)
             _copy_the_rest(link.back, replicates=True)
     returning[0].target.put("stage", RETURNED)
+    _await_replicas(returning[0].target)
     return began
 
 
@@ -168,8 +172,7 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
         _require_current(link)
     began = time.monotonic()
     try:
-        for link in links:
-            fence.close(link.source)
+        tokens = [fence.close(link.source) for link in links]
         for link in links:
             fence.drain(link.source)
             if unfenced := fence.unfenced(link.source):
@@ -178,6 +181,9 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
         for link in links if replicates else ():
             _require_current(link)
         yield began
+        for link, token in zip(links, tokens, strict=True):
+            if not fence.has_held(link.source, token):
+                raise InstanceError(f"{link.source} was opened for writes in between")
     except BaseException:
         for link in links:
             # If this fails too, the next round of the worker repeats it.
@@ -191,11 +197,11 @@ def _require_current(link: Link) -> None:
         raise InstanceError(f"{link.target} did not catch up within {CATCHES_UP_WITHIN:.0f} s")
 
 
-def _await_replicas(source: Database) -> None:
-    """Give this cluster's replicas time to receive the fence, so that a failover does not open the database."""
-    if source.server.is_local:
-        position, deadline = source.value("SELECT pg_current_wal_lsn()::text"), time.monotonic() + REPLICAS_WITHIN
-        while source.value(BEHIND, position) and time.monotonic() < deadline:
+def _await_replicas(side: Database) -> None:
+    """Give this cluster's replicas time to receive a fence or a decision, so that a failover does not undo it."""
+    if side.server.is_local:
+        position, deadline = side.value("SELECT pg_current_wal_lsn()::text"), time.monotonic() + REPLICAS_WITHIN
+        while side.value(BEHIND, position) and time.monotonic() < deadline:
             time.sleep(replication.POLL_INTERVAL)
 
 

@@ -19,10 +19,14 @@ from pgherd_instance.transfer.services import SERVICE_EXTENSION
 from pgherd_instance.transfer.sides import Database
 
 OWN_SCHEMAS = ("metric_helpers", "user_management", "pooler", "pgherd_upgrade", "heroku_ext", "_heroku")
-"""Schemas of pgherd, Spilo and services. They are not transferred."""
+"""Schemas of pgherd, Spilo and services. They have no tables, so one with a table belongs to the user."""
+WITH_TABLES = """
+SELECT DISTINCT n.nspname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND n.nspname = ANY (%s)
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+"""
 MONITORING = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_auth_mon", "pg_mon", "plpgsql")
 """Extensions that each server provides for itself."""
-IGNORED = f"^(pg_.*|information_schema|{PREFIX}.*|{'|'.join(OWN_SCHEMAS)})$"
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
 TABLES = """
 SELECT n.nspname, c.relname, c.relkind, c.relpersistence,
@@ -37,8 +41,8 @@ SELECT n.nspname, c.relname, c.relkind, c.relpersistence,
     AND (to_jsonb(a) ->> 'attgenerated' <> '' OR ltrim(t.typname, '_') IN
          ('box', 'circle', 'json', 'line', 'lseg', 'path', 'point', 'polygon', 'xml')
          AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate))),
-  c.relfilenode::text, pg_has_role(c.relowner, 'USAGE'), c.relowner::regrole::text, c.relforcerowsecurity,
-  e.extname::text, e.extcondition[array_position(e.extconfig, c.oid)]
+  c.relfilenode || '.' || c.relnatts, pg_has_role(c.relowner, 'USAGE'), c.relowner::regrole::text,
+  c.relforcerowsecurity, e.extname::text, e.extcondition[array_position(e.extconfig, c.oid)]
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
 LEFT JOIN pg_extension e ON e.oid = d.refobjid
@@ -60,12 +64,12 @@ WHERE c.relkind = 'S' AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.e
 class Table:
     """``name`` is qualified and quoted. ``unreplicated`` is the reason why the table cannot be published, if any.
 
-    ``key`` is the first column of the primary key if it is an integer. ``file`` changes with each TRUNCATE.
-    ``condition`` is the WHERE clause that selects the user's rows in an extension's table.
+    ``key`` is the first column of the primary key if it is an integer. ``file`` changes with each TRUNCATE, rewrite
+    or new column. ``condition`` is the WHERE clause that selects the user's rows in an extension's table.
     """
 
     name: str
-    identifier: sql.Identifier
+    parts: tuple[str, str]
     columns: tuple[str, ...]
     has_rows: bool
     unreplicated: str
@@ -78,6 +82,10 @@ class Table:
     condition: str
 
     @property
+    def identifier(self) -> sql.Identifier:
+        return sql.Identifier(*self.parts)
+
+    @property
     def column_list(self) -> sql.Composable:
         return sql.SQL(", ").join(map(sql.Identifier, self.columns))
 
@@ -87,6 +95,17 @@ class Table:
         return sql.SQL("ONLY {} {}").format(self.identifier, sql.SQL(self.condition))
 
 
+def own_schemas(database: Database) -> list[str]:
+    """Return the schemas of pgherd, Spilo and services, which are not transferred."""
+    used = {name for (name,) in database.run(WITH_TABLES, list(OWN_SCHEMAS)).fetchall()}
+    return [f"{PREFIX}*", *(name for name in OWN_SCHEMAS if name not in used)]
+
+
+def ignored(database: Database) -> str:
+    """Return a regular expression for all schemas that are not transferred."""
+    return f"^(pg_.*|information_schema|{'|'.join(own_schemas(database)).replace('*', '.*')})$"
+
+
 def is_transferred(extension: str) -> bool:
     return extension not in MONITORING and not SERVICE_EXTENSION.fullmatch(extension)
 
@@ -94,7 +113,7 @@ def is_transferred(extension: str) -> bool:
 def read(database: Database) -> list[Table]:
     """Return the user's tables, including partitioned ones."""
     tables = []
-    for row in database.run(TABLES, IGNORED).fetchall():
+    for row in database.run(TABLES, ignored(database)).fetchall():
         schema, relation, kind, persistence, columns, has_index, key, is_full, file, *rest = row
         is_owned, owner, hides_rows, extension, condition = rest
         if extension and not is_transferred(extension):
@@ -108,7 +127,7 @@ def read(database: Database) -> list[Table]:
         tables.append(
             Table(
                 name=name_of(schema, relation),
-                identifier=sql.Identifier(schema, relation),
+                parts=(schema, relation),
                 columns=tuple(columns),
                 has_rows=kind == "r",
                 unreplicated=unreplicated,
@@ -151,9 +170,11 @@ def replicated(database: Database) -> list[Table]:
 
 def sizes(database: Database) -> dict[str, int]:
     """Return the bytes of each table, without indexes."""
-    return {name_of(schema, name): int(size) for schema, name, size in database.run(SIZES, IGNORED).fetchall()}
+    return {
+        name_of(schema, name): int(size) for schema, name, size in database.run(SIZES, ignored(database)).fetchall()
+    }
 
 
 def sequences(database: Database) -> list[sql.Identifier]:
-    rows = database.run(SEQUENCES, IGNORED).fetchall()
+    rows = database.run(SEQUENCES, ignored(database)).fetchall()
     return [sql.Identifier(schema, name) for schema, name, owner in rows if not owner or is_transferred(owner)]

@@ -5,7 +5,7 @@ blocked      An obstacle needs a fix. The worker keeps checking.
 copy         Definitions, rows or indexes are being copied, or the target is catching up.
 compare      Tables are being compared.
 ready        The target follows the source, and a switch is possible.
-paused       The source retained too much WAL.
+paused       The source retained too much WAL. Another limit resumes the copy.
 switch       Writes are moving to the other side.
 refused      The switch or the return failed, and nothing has changed. It is not repeated.
 switched     The target takes the writes.
@@ -52,7 +52,8 @@ class Worker:
     """``say`` publishes reports. ``prepare`` adds this cluster's own objects to imported databases."""
 
     def __init__(self, transfer: Transfer, say: Say, prepare: Callable[[], None] = lambda: None) -> None:
-        self._transfer, self._say, self._prepare = transfer, say, prepare
+        self._transfer, self._publish, self._prepare = transfer, say, prepare
+        self._moved: dict[str, str] | None = None
         self._guard = Guard(transfer.request.max_retained_wal)
         self._followers: list[Follower] = []
         self._targets: list[Definitions] = []
@@ -66,7 +67,7 @@ class Worker:
         with contextlib.closing(self):
             failures = 0
             while True:
-                self._say(report := self.round())
+                self._publish(report := self.round())
                 if report.phase in FINAL or not goes_on(report):
                     return
                 failures = min(failures + 1, len(RETRY_PAUSES)) if report.phase == "interrupted" else 0
@@ -79,11 +80,15 @@ class Worker:
     def round(self) -> Report:
         """Observe both sides and take the next steps."""
         try:
-            return self._round()
+            report = self._round()
         except (psycopg.Error, InstanceError, OSError) as error:
             logger.warning("%s", first_line(error))
             self._disconnect()
-            return Report("interrupted", f"{first_line(error)}; trying again")
+            report = Report("interrupted", f"{first_line(error)}; trying again")
+        return report._replace(moved=self._moved)
+
+    def _say(self, report: Report) -> None:
+        self._publish(report._replace(moved=self._moved))
 
     def _disconnect(self) -> None:
         for follower in self._followers:
@@ -106,9 +111,12 @@ class Worker:
         if {link.target.get("stage") for link in links} - {""} == {SWITCHED}:
             self._guard.watch([link.target for link in links])
             if any(link.target.get("settled") != SWITCHED for link in links):
+                self._moved = _names(links)  # now, because the source may be unreachable
                 switch.settle(links, SWITCHED)
         self._evict(transfer.source)
         stage = switch.stage_of(links)
+        if stage or any(link.target.has_state() for link in links):
+            self._moved = _names(links) if stage == SWITCHED else {}
         if stage == RETURNED:
             switch.settle([link.back for link in links], RETURNED)
             return self._end(Report("done", f"returned to {transfer.source} with every row{self._pause}"))
@@ -186,6 +194,7 @@ class Worker:
             self._refusal = f"{what} failed, and nothing has changed: {first_line(error)}"
             logger.warning("%s", self._refusal)
             self._disconnect()
+            self._evicted.clear()  # a session whose connection broke may still commit the decision
         else:
             self._refusal = f"{what} was undone by a failover"  # shown only if the decision is gone
         return self._round()
@@ -229,6 +238,8 @@ class Worker:
             return Report("cancelled", f"cancelled; no copy was in progress, and {unreachable}")
         if set(states) == {(SWITCHED, transfer.request.is_export)}:
             report = Report("done", "complete")
+            if not transfer.request.is_export:
+                self._moved = {one.get("source"): one.name for one in transfer.local.databases()}
         elif transfer.request.is_export and set(states) == {("", False)} and transfer.request.stage == "end":
             report = Report("cancelled", "cancelled")
         else:
@@ -237,3 +248,7 @@ class Worker:
         cleanup.clean(transfer.local)
         rest = f"drop its subscriptions and replication slots whose names start with {transfer.local.name}"
         return Report(report.phase, f"{report.message}, but {unreachable}. If it returns, {rest}")
+
+
+def _names(links: Sequence[Link]) -> dict[str, str]:
+    return {link.source.name: link.target.name for link in links}

@@ -126,7 +126,7 @@ class Store:
             text["spare"] = "true"
         self.annotate(PREVIOUS_DATA, text if version else None)
 
-    def annotate(self, name: str, text: Mapping[str, str] | None) -> None:
+    def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
         """Annotate the pod if the DCS is Kubernetes. A failure only hides progress, so it is just logged."""
         api, namespace = getattr(self._dcs, "_api", None), getattr(self._dcs, "_namespace", "")
         if api is None:

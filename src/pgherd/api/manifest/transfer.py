@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field
 
 from pgherd.api.base import ApiModel, Schema
-from pgherd.api.types import WalAmount, matching
+from pgherd.api.types import P_WAL_AMOUNT, WalAmount, matching
 
 P_ADDRESS = r"^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$"
 P_SECRET = r"^[a-z0-9][-.a-z0-9]*$"
@@ -15,6 +15,11 @@ Address = Annotated[
     str,
     AfterValidator(matching(P_ADDRESS, "HOST:PORT", "write it like db.example.org:5432")),
     Schema({"pattern": P_ADDRESS}),
+]
+Rate = Annotated[
+    str,
+    AfterValidator(matching(P_WAL_AMOUNT, "a number of bytes per second", "write it like 20Mi")),
+    Schema({"pattern": P_WAL_AMOUNT}),
 ]
 SecretName = Annotated[
     str,
@@ -38,9 +43,13 @@ class Transfer(ApiModel):
     """Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of an import, or
     else all except `postgres`.
     """
+    max_rate: Rate | None = Field(default=None, alias="maxRate")
+    """Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By default, there is no
+    limit. It does not apply while writes are stopped, or to a table whose copy began without any limit.
+    """
     max_retained_wal: WalAmount | None = Field(default=None, alias="maxRetainedWal")
-    """WAL that the source may retain, by default `10Gi`. Beyond it, the slots and the copy are dropped to free the
-    source's disk. Another value starts the copy again.
+    """WAL that the source may retain, by default `10Gi`. At half of it, no further table or index starts. Beyond it,
+    the slot is dropped to free the source's disk, and the copy pauses until this value changes.
     """
     method: Literal["logical", "dump"] | None = None
     """`logical` (default) replicates while clients write. `dump` needs no replication, and stops writes for the whole

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import StrEnum
 from typing import Annotated
 
@@ -15,7 +16,12 @@ Databases = Annotated[
     list[str] | None,
     typer.Option("--database", "-d", help="Database to move, as NAME or SOURCE=TARGET. Can be repeated."),
 ]
+AppSecrets = Annotated[
+    list[str] | None,
+    typer.Option("--app-secret", help="An application's Secret to point at the target in the switch. Can be repeated."),
+]
 Address = Annotated[str, typer.Option(help="HOST:PORT at which the other server reaches this cluster.")]
+MaxRate = Annotated[str, typer.Option(help="Bytes per second to read from the source, such as 20Mi.")]
 MaxWal = Annotated[str, typer.Option(help="Pause if the source retains more WAL than this. Default: 10Gi.")]
 WayBack = Annotated[bool, typer.Option("--way-back", help="Replicate to the source after the switch.")]
 Check = Annotated[bool, typer.Option("--check", help="Only list obstacles and their fixes.")]
@@ -29,73 +35,63 @@ Cancel = Annotated[bool, typer.Option("--cancel", help="Stop before the switch, 
 class Method(StrEnum):
     LOGICAL = "logical"
     DUMP = "dump"
+    STANDBY = "standby"
 
 
 MethodOption = Annotated[
-    Method | None, typer.Option(help="dump needs no logical replication, but stops writes for the whole copy.")
+    Method | None,
+    typer.Option(
+        help="dump needs no logical replication, but stops writes for the whole copy. "
+        "standby prints the steps to import a whole server by physical replication."
+    ),
 ]
 
 
-def import_(  # noqa: PLR0913
-    context: typer.Context,
-    name: Name,
-    url: Annotated[str, typer.Option("--from", help=f"The source, as {URL}", show_default=False)] = "",
-    database: Databases = None,
-    method: MethodOption = None,
-    max_retained_wal: MaxWal = "",
-    way_back: WayBack = False,
-    address: Address = "",
-    check: Check = False,
-    compare: Compare = False,
-    switch: Switch = False,
-    back: Back = False,
-    confirm: Confirm = False,
-    cancel: Cancel = False,
-    yes: Yes = False,
-) -> None:
-    """Move databases from any running PostgreSQL into a cluster. Without options, show the progress."""
-    modes = {"check": check, "compare": compare, "switch": switch, "back": back, "confirm": confirm, "cancel": cancel}
-    fields = {"databases": database, "method": method, "maxRetainedWal": max_retained_wal, "wayBack": way_back}
-    _run(context, name, url, modes, {**fields, "address": address}, yes=yes)
+def _command(direction: str, url_option: object) -> Callable[..., None]:
+    """Return the command for one direction. ``url_option`` is the annotation of the only option that differs."""
 
+    def command(  # noqa: PLR0913
+        context: typer.Context,
+        name: Name,
+        url: str = "",
+        database: Databases = None,
+        app_secret: AppSecrets = None,
+        method: MethodOption = None,
+        max_rate: MaxRate = "",
+        max_retained_wal: MaxWal = "",
+        way_back: WayBack = False,
+        address: Address = "",
+        check: Check = False,
+        compare: Compare = False,
+        switch: Switch = False,
+        back: Back = False,
+        confirm: Confirm = False,
+        cancel: Cancel = False,
+        yes: Yes = False,
+    ) -> None:
+        from pgherd.cli.transfer.command import transfer
+        from pgherd.cli.transfer.options import TransferOptions
 
-def export(  # noqa: PLR0913
-    context: typer.Context,
-    name: Name,
-    url: Annotated[str, typer.Option("--to", help=f"The target, as {URL}", show_default=False)] = "",
-    database: Databases = None,
-    method: MethodOption = None,
-    max_retained_wal: MaxWal = "",
-    way_back: WayBack = False,
-    address: Address = "",
-    check: Check = False,
-    compare: Compare = False,
-    switch: Switch = False,
-    back: Back = False,
-    confirm: Confirm = False,
-    cancel: Cancel = False,
-    yes: Yes = False,
-) -> None:
-    """Move a cluster's databases to any other PostgreSQL. Without options, show the progress."""
-    modes = {"check": check, "compare": compare, "switch": switch, "back": back, "confirm": confirm, "cancel": cancel}
-    fields = {"databases": database, "method": method, "maxRetainedWal": max_retained_wal, "wayBack": way_back}
-    _run(context, name, url, modes, {**fields, "address": address}, yes=yes)
+        modes = {"check": check, "compare": compare, "switch": switch, "back": back, "confirm": confirm}
+        chosen = [mode for mode, is_set in {**modes, "cancel": cancel}.items() if is_set]
+        if len(chosen) > 1:
+            raise typer.BadParameter(f"--{chosen[0]} conflicts with --{chosen[1]}. Pass only one")
+        limits = {"maxRate": max_rate, "maxRetainedWal": max_retained_wal}
+        fields = {"databases": database, "method": method and str(method), "wayBack": way_back, "address": address}
+        given = {key: value for key, value in {**fields, **limits}.items() if value}
+        options = TransferOptions(direction, "".join(chosen), url, given, tuple(app_secret or ()), yes)
+        run(transfer(invocation_of(context), name, options))
 
-
-def _run(
-    context: typer.Context, name: str, url: str, modes: dict[str, bool], fields: dict[str, object], *, yes: bool
-) -> None:
-    from pgherd.cli import transfer
-
-    chosen = [mode for mode, is_set in modes.items() if is_set]
-    if len(chosen) > 1:
-        raise typer.BadParameter(f"--{chosen[0]} conflicts with --{chosen[1]}. Pass only one")
-    given = {key: str(value) if isinstance(value, Method) else value for key, value in fields.items() if value}
-    options = transfer.TransferOptions(str(context.info_name), "".join(chosen), url, given, yes)
-    run(transfer.transfer(invocation_of(context), name, options))
+    command.__annotations__["url"] = url_option
+    return command
 
 
 def add_to(app: typer.Typer) -> None:
     """Register the commands."""
-    app.command("import", rich_help_panel="Migration")(import_)
-    app.command("export", rich_help_panel="Migration")(export)
+    for direction, flag, side, purpose in (
+        ("import", "--from", "source", "Move databases from any running PostgreSQL into a new or existing cluster."),
+        ("export", "--to", "target", "Move a cluster's databases to any other PostgreSQL."),
+    ):
+        url = Annotated[str, typer.Option(flag, help=f"The {side}, as {URL}", show_default=False)]
+        text = f"{purpose} Without options, show the progress."
+        app.command(direction, help=text, rich_help_panel="Migration")(_command(direction, url))

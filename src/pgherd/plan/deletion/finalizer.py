@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pgherd.facts.temporary_clone import UNTIL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import FINALIZER
+from pgherd.plan.operations import transfer
 from pgherd.plan.steps import PatchObject, Step
 
 
@@ -18,12 +19,16 @@ def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
     present = resource.metadata.finalizers
     # A temporary clone is deleted unattended and must leave nothing behind.
     is_temporary_clone = UNTIL in resource.metadata.annotations
-    is_enabled = bool(cluster.config.kubernetes.enable_finalizers) or is_temporary_clone
+    # Only the cluster's pods can drop its slots on the other server.
+    transfers = transfer.unfinished(cluster.observed)
+    is_enabled = bool(cluster.config.kubernetes.enable_finalizers or transfers) or is_temporary_clone
     if is_enabled == (FINALIZER in present):
         return
     yield PatchObject(
         reason="temporary clone, deleted when it expires"
         if is_temporary_clone
+        else f"{transfers[0].metadata.name} needs a cleanup before any deletion"
+        if transfers
         else f"enable_finalizers is {'on' if is_enabled else 'off'}",
         kind="postgresql",
         namespace=cluster.observed.key.namespace,

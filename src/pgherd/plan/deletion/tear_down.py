@@ -40,6 +40,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.view import View
+from pgherd.plan.operations import transfer
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
@@ -116,7 +117,9 @@ def plan_deletion(observed: Observed, config: OperatorConfiguration, now: dateti
     if any(isinstance(step, Switchover) for step in first):
         return Plan(observed.key, (Section("deletion", first),))
     steps = (*first, *_next_group(observed, config, now)) or (() if gone else tuple(_release(observed, config)))
-    return Plan(observed.key, (Section("deletion", steps),))
+    # A section of its own, so that its failure does not stop the deletion.
+    release = (Section("transfers", abandon),) if (abandon := tuple(transfer.before_deletion(observed))) else ()
+    return Plan(observed.key, (*release, Section("deletion", steps)))
 
 
 def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime) -> Iterator[Step]:

@@ -258,10 +258,16 @@ class ForgetFormerData(_PodStep):
 class RunTransfer(_PodStep):
     """Start the worker of an import or export, unless it runs with this ``request``. ``secret`` holds the URL."""
 
+    cluster: str
     secret: str
     request: Mapping[str, Any] = field(hash=False)
     again: bool = False
     """A worker had this request, and has fallen silent."""
+    moves_writes: bool = False
+
+    @property
+    def impact(self) -> Impact:
+        return Impact.TRANSFER if self.moves_writes and not self.again else Impact.NONE
 
     @property
     def is_routine(self) -> bool:
@@ -274,6 +280,38 @@ class RunTransfer(_PodStep):
             "back": "return the writes to the source",
         }.get(self.request["stage"], "clean up both servers")
         return f"{self.request['direction']} in {self.member}: {goal}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class RedirectSecrets(Step):
+    """Point the labelled Secrets of applications at the side that takes the writes (:mod:`pgherd.desired.redirect`).
+
+    ``moved`` is that of the worker's report. ``secret`` holds the URL. ``is_last`` also removes the label.
+    """
+
+    namespace: str
+    cluster: str
+    secret: str
+    direction: str
+    moved: Mapping[str, str] | None = field(hash=False)
+    is_last: bool = False
+
+    def describe(self) -> str:
+        action = "release" if self.is_last else "redirect"
+        return f"{self.direction}: {self.reason}; {action} any labelled Secrets"
+
+
+@dataclass(frozen=True, kw_only=True)
+class AbandonTransfer(Step):
+    """Drop the slots and subscriptions on the other server of an import or export. ``member`` is empty if none runs."""
+
+    namespace: str
+    member: str
+    secret: str
+    request: Mapping[str, Any] = field(hash=False)
+
+    def describe(self) -> str:
+        return f"{self.request['direction']}: drop the slots and subscriptions on the other server"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -12,17 +12,19 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api import quantity
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.operation import Phase
+from pgherd.facts.observed import Observed
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.transfers import UNSTARTED, TransferReport, transfer_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
-from pgherd.plan.operations.steps import CreateOperation, RunTransfer
+from pgherd.plan.operations.steps import AbandonTransfer, CreateOperation, RedirectSecrets, RunTransfer
 from pgherd.plan.operations.version import annotate, no_operations, operation_manifest
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -34,8 +36,10 @@ COMPLETED = "pgherd.io/{}-completed"
 """Annotation that keeps a section from starting a second transfer. It is removed with the section."""
 SILENT_FOR = timedelta(seconds=45)
 """The worker is started again if it has not reported for this long."""
-STEPS = ("start", "copy", "compare", "ready", "switch", "switched")
+STEPS = ("start", "copy", "compare", "ready", "switch")
 """Phases that are recorded as steps of the operation."""
+SWITCHED, BACK = "switched", "back"
+"""Steps that are recorded once the applications' Secrets lead to the target, or to the source again."""
 DEFAULT_WAL = "10Gi"
 
 
@@ -53,6 +57,7 @@ def request_of(action: str, identifier: str, section: Transfer | None, operation
             "databases": section.databases or [],
             "method": section.method or "logical",
             "max_retained_wal": int(quantity.parse(section.max_retained_wal or DEFAULT_WAL)),
+            "max_rate": int(quantity.parse(section.max_rate or "0")),
             "address": section.address or "",
             "way_back": bool(section.way_back),
             "secret": section.secret_name,
@@ -66,7 +71,7 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
     resource, operations = cluster.observed.resource, cluster.observed.operations
     if resource is None:
         return
-    is_busy = any(one.spec.action in ACTIONS and not one.is_finished for one in operations or ())
+    is_busy = bool(unfinished(cluster.observed))
     open_actions = {one.spec.action for one in operations or () if not one.is_finished}
     for action in ACTIONS:
         section, field = _section(cluster, action), f"spec.{action.lower()}"
@@ -106,21 +111,51 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
     request = request_of(action, arguments["id"], section, operation.metadata.uid)
     report = transfer_report(leader.annotations, request["token"])
-    if report is not None and (ended := _ended(cluster, operation, report)):
-        return ended
-    if report is None or (report.at and cluster.now - datetime.fromisoformat(report.at) > SILENT_FOR):
+    secret = section.secret_name if section is not None else arguments["secretName"]
+    if report is not None and (followed := _follow_writes(cluster, operation, report, secret)):
+        return followed
+    if report is None or _is_old(cluster, report):
         run = RunTransfer(
             reason=f"requested by PostgresOperation {operation.metadata.name}",
             namespace=operation.metadata.namespace,
             member=leader.name,
             uid=leader.uid,
-            secret=section.secret_name if section is not None else arguments["secretName"],
+            cluster=cluster.observed.key.name,
+            secret=secret,
             request=request,
             again=report is not None,
+            moves_writes=request["stage"] == ("back" if has_switched(operation) else "switch"),
         )
         return Progress(Phase.RUNNING, report.message if report else f"starting in {leader.name}", act=(run,))
     is_new = report.phase in STEPS and operation.step(report.phase) is None
     return _running(report.message, *([OperationStep(name=report.phase)] if is_new else []))
+
+
+def has_switched(operation: PostgresOperation) -> bool:
+    """True if the writes and the applications' Secrets have moved to the target."""
+    return [step.name for step in operation.status.steps if step.name in (SWITCHED, BACK)][-1:] == [SWITCHED]
+
+
+def unfinished(observed: Observed) -> list[PostgresOperation]:
+    return [one for one in observed.operations or () if one.spec.action in ACTIONS and not one.is_finished]
+
+
+def before_deletion(observed: Observed) -> Iterator[Step]:
+    """Free the other server, whose disk an abandoned slot would fill.
+
+    The operation is deleted in the same pass, so this is tried once, and an unreachable server cannot block a deletion.
+    """
+    running = [instance for instance in (observed.leader, *observed.instances) if instance and instance.running]
+    for operation in unfinished(observed):
+        action, arguments = operation.spec.action, operation.spec.arguments
+        if operation.status.phase == Phase.RUNNING and not operation.metadata.deleting:
+            yield AbandonTransfer(
+                reason="the cluster was deleted",
+                namespace=observed.key.namespace,
+                member=running[0].name if running else "",
+                secret=arguments["secretName"],
+                request=request_of(action, arguments["id"], None),
+            )
 
 
 def running_among(cluster: Cluster, actions: tuple[str, ...]) -> str:
@@ -130,12 +165,39 @@ def running_among(cluster: Cluster, actions: tuple[str, ...]) -> str:
     return next((one.metadata.name for one in running), "")
 
 
+def _follow_writes(
+    cluster: Cluster, operation: PostgresOperation, report: TransferReport, secret: str
+) -> Progress | None:
+    """Redirect the applications before the status shows that the writes have moved, or that the transfer has ended."""
+    redirect = RedirectSecrets(
+        reason=report.message,
+        namespace=operation.metadata.namespace,
+        cluster=cluster.observed.key.name,
+        secret=secret,
+        direction=operation.spec.action.lower(),
+        moved=report.moved,
+    )
+    if ended := _ended(cluster, operation, report):
+        return replace(ended, act=(replace(redirect, is_last=True), *ended.act), harmless=True)
+    # An old report may be from an earlier time as the leader.
+    if report.moved is not None and not _is_old(cluster, report) and bool(report.moved) != has_switched(operation):
+        step = OperationStep(name=SWITCHED if report.moved else BACK)
+        return replace(_running(report.message, step), act=(redirect,), harmless=True)
+    return None
+
+
+def _is_old(cluster: Cluster, report: TransferReport) -> bool:
+    return bool(report.at) and cluster.now - datetime.fromisoformat(report.at) > SILENT_FOR
+
+
 def _ended(cluster: Cluster, operation: PostgresOperation, report: TransferReport) -> Progress | None:
     action = operation.spec.action
     is_wanted = _section(cluster, action) is not None
     if report.phase == "done":
         note = annotate(cluster, {COMPLETED.format(action.lower()): operation.metadata.name}, report.message)
         return succeeded(report.message, *([note] if is_wanted else []))
+    if report.phase == "cancelled" and report.moved is None and has_switched(operation):
+        return succeeded("complete")  # a previous worker cleaned up, and its report was lost
     if report.phase == "cancelled":
         return failed(report.message)
     if report.phase == UNSTARTED and not is_wanted and not operation.status.steps:

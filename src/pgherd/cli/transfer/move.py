@@ -1,42 +1,33 @@
-"""``pgherd import`` and ``pgherd export``: edit the manifest's section and follow the reports of the primary.
-
-The operator does the work, so the command can be interrupted at any time. Only the check and the comparison run
-directly in the pod. The password is never an argument of any process: it goes to a Secret, or to standard input.
-"""
+"""Edits the manifest's section and follows the reports of the primary. The check and the comparison run in its pod."""
 
 from __future__ import annotations
 
 import asyncio
 import json
-import os
-import sys
-from collections.abc import Collection, Mapping
-from contextlib import suppress
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from functools import partial
 from typing import Any
-from urllib.parse import parse_qs, quote, urlsplit
 
-import typer
-from pydantic import ValidationError
-
-from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.types import ROLE_NAME
 from pgherd.cli import output
-from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.invocation import confirm
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.cli.psql import primary
+from pgherd.cli.transfer import applications
+from pgherd.cli.transfer.options import TransferOptions, request_for, require_no_obstacles
 from pgherd.client.objects import Object
 from pgherd.client.operations import requests
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
-from pgherd.client.views.overview import find
+from pgherd.desired.redirect import Route, logins
 from pgherd.errors import AlreadyExists, Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.secret import Secret
 from pgherd.facts.transfers import PROGRAM, UNSTARTED, URL, TransferReport, failure_of, transfer_report
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS, Ref
-from pgherd.plan.operations.transfer import request_of, transfer_id
+from pgherd.plan.operations.transfer import has_switched, transfer_id
 
 TAKEN_UP_WITHIN = 60.0
 CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
@@ -50,69 +41,11 @@ QUESTIONS = {
 }
 
 
-@dataclass(frozen=True)
-class TransferOptions:
-    """``mode`` is one of the flags such as ``switch``, or empty. ``fields`` are those of the manifest's section."""
+class Move:
+    """One command's view of a cluster's import or export. ``said`` are notes that it has already printed."""
 
-    direction: str
-    mode: str
-    url: str
-    fields: Mapping[str, object]
-    yes: bool
-
-
-async def transfer(invocation: Invocation, name: str, options: TransferOptions) -> None:
-    """Start, advance or show the transfer. Raises PgherdError if it needs a fix."""
-    url = with_password(options.url) if options.url else None
-    async with invocation.session() as session:
-        move = _Move(session, await find(session, name), options)
-        if move.section is None and options.mode in ("", "cancel") and url is None and await move.operation():
-            await move.finish()  # the section is gone, but the cleanup has not ended
-        elif move.section is None and (url is None or options.mode not in ("", "check")):
-            option = "--from" if options.direction == "import" else "--to"
-            raise PgherdError(f"{name} has no {options.direction}. To start one: {move.command} {option} URL")
-        elif options.mode == "check":
-            await move.check(url)
-            output.say("no obstacles")
-        elif options.mode == "compare":
-            await move.compare()
-        elif options.mode:
-            if url is not None:
-                raise PgherdError(f"--{options.mode} takes no URL. To change it: {move.command} with only the URL")
-            await move.advance()
-        else:
-            await move.start(url)
-
-
-def with_password(url: str) -> Secret:
-    """Add the password from the environment or the terminal. Errors never quote the URL."""
-    try:
-        parts = urlsplit(url)
-        is_complete = (
-            parts.scheme in ("postgres", "postgresql") and parts.username and parts.hostname and parts.port != 0
-        )
-    except ValueError:
-        is_complete = False
-    if not is_complete:
-        raise PgherdError("the URL is incomplete. To fix: write it as postgresql://USER@HOST:PORT/DATABASE")
-    if parts.password is not None or "password" in parse_qs(parts.query):
-        fix = "remove it, and set PGPASSWORD or answer the prompt"
-        raise PgherdError(f"the URL contains a password, which other users can see in the process list. To fix: {fix}")
-    password = os.environ.get("PGPASSWORD", "")
-    if not password:
-        if not sys.stdin.isatty():
-            raise PgherdError("no terminal to ask for the password. To fix: set PGPASSWORD")
-        password = typer.prompt(f"Password of {parts.username} at {parts.hostname}", hide_input=True, err=True)
-    user, _, place = parts.netloc.rpartition("@")
-    login = f"{user.replace('@', '%40')}:{quote(password, safe='')}"
-    return Secret(parts._replace(netloc=f"{login}@{place}").geturl())
-
-
-class _Move:
-    """One command's view of a cluster's import or export."""
-
-    def __init__(self, session: Session, resource: Object, options: TransferOptions) -> None:
-        self._session, self._resource, self._options = session, resource, options
+    def __init__(self, session: Session, resource: Object, options: TransferOptions, said: Collection[str]) -> None:
+        self._session, self._options, self._said = session, options, said
         self._name, self._action = resource["metadata"]["name"], options.direction.capitalize()
         self._id = transfer_id(resource["metadata"]["uid"], self._action)
         self._own_secret = f"{self._name}-{options.direction}"
@@ -122,10 +55,11 @@ class _Move:
     async def start(self, url: Secret | None) -> None:
         """Check, write the section, and follow until nothing is left to wait for."""
         if self.section is None:
-            logins = await self.check(url)
+            hidden = await self.check(url)
             question = f"Start the {self._options.direction} of {self._name} on {self._session.server}?"
             confirm(f"{question} The source keeps taking writes.", yes=self._options.yes)
-            await self._add_users(logins)
+            await self._add_users(hidden)
+        await self._label(url, is_checked=self.section is None)
         wanted = self._wanted()
         if url is not None:
             await self._store(wanted["secretName"], url)
@@ -137,16 +71,19 @@ class _Move:
 
     async def check(self, url: Secret | None) -> Mapping[str, list[str]]:
         """Print the findings, and return the roles without a password. Raises PgherdError if there are obstacles."""
-        findings = await self._run("check", url, CHECKED_WITHIN)
-        for note in findings["notes"]:
-            output.say(note)
-        if obstacles := findings["obstacles"]:
-            listed = "".join(f"\n  {obstacle}" for obstacle in obstacles)
-            raise PgherdError(f"the {self._options.direction} of {self._name} is not possible yet:{listed}")
+        url = url or await self._stored_url()
+        apps = await applications.secrets_of(self._session, self._name, self._options.app_secrets)
+        route = partial(Route.of, self._options.direction, self._session.namespace, self._name, url)
+        known = [login for secret in apps for login in logins(secret, route({}))]
+        findings = await self._run("check", url, CHECKED_WITHIN, known)
+        moved = findings["databases"]
+        obstacles, notes = applications.findings(apps if moved else (), route(moved), self._name)
+        notes = [note for note in (*findings["notes"], *notes) if note not in self._said]
+        require_no_obstacles(self._name, self._options, [*findings["obstacles"], *obstacles], notes)
         return dict(findings["logins"])
 
     async def compare(self) -> None:
-        found = (await self._run("compare", None, COMPARED_WITHIN))["tables"]
+        found = (await self._run("compare", await self._stored_url(), COMPARED_WITHIN))["tables"]
         results = [one["difference"] or ("too busy to compare" if one["rows"] is None else "equal") for one in found]
         rows = [(one["database"], one["table"], one["rows"], said) for one, said in zip(found, results, strict=True)]
         output.table(("DATABASE", "TABLE", "ROWS", "RESULT"), rows)
@@ -159,26 +96,37 @@ class _Move:
         operation = await self.operation()
         if operation is None:
             raise PgherdError(f"no {direction} of {self._name} is running. If it is complete, remove spec.{direction}")
-        has_switched = operation.step("switched") is not None
-        if mode == "cancel" and (has_switched or self._wanted().get("stage") == "switch"):
+        is_switched = has_switched(operation)
+        if mode == "cancel" and (is_switched or self._wanted().get("stage") == "switch"):
             raise PgherdError(f"the switch has been requested. To fix: {self.command} --back, or --confirm")
-        if mode in ("back", "confirm") and not has_switched:
+        if mode in ("back", "confirm") and not is_switched:
             raise PgherdError(f"the writes have not moved yet. To fix: {self.command} --switch, or --cancel")
         is_dump = self._wanted().get("method") == "dump"
         pause = "Writes stop for the whole copy." if is_dump else "Writes pause for a few seconds."
-        confirm(QUESTIONS[mode].format(direction=direction, pause=pause), yes=self._options.yes)
-        if mode == "switch" and not has_switched:
-            await self._write({**self._wanted(), "stage": "follow"})
+        await self._label(None, is_checked=False)
+        moves = mode == "back" or (mode == "switch" and not is_switched)
+        apps = await applications.secrets_of(self._session, self._name) if moves else []
+        readers = await applications.readers(self._session, apps)
+        restarts = f" These Deployments restart: {', '.join(readers)}." if readers else ""
+        confirm(QUESTIONS[mode].format(direction=direction, pause=pause) + restarts, yes=self._options.yes)
+        if mode == "switch" and not is_switched:
+            # Without a stage, the request is the same, and the worker keeps running.
+            stage = {"stage": "follow"} if "stage" in self._wanted() else {}
+            await self._write({**self._wanted(), **stage})
             await self._follow(("ready", "switched"))
         if mode in ("switch", "back"):
             await self._write({**self._wanted(), "stage": mode})
             try:
-                report = await self._follow(("switched",) if mode == "switch" else ())
+                with on_interrupt("afterwards, restart the applications") if apps else nullcontext():
+                    report = await self._follow(("switched",) if mode == "switch" else ())
             except PgherdError:
                 await self._write({**self._wanted(), "stage": "follow" if mode == "switch" else "switch"})
                 with suppress(PgherdError):
                     await self._follow(None)
                 raise
+            for secret in apps:
+                output.say(f"Secret {secret.metadata.name} leads to the {'source' if mode == 'back' else 'target'}")
+            await applications.restart(self._session, readers)
             if report.phase == "switched":
                 output.say(f"{report.message}\nnext: {self.command} --confirm")
                 return
@@ -213,13 +161,7 @@ class _Move:
         return {"secretName": self._own_secret, **(self.section or {}), **self._options.fields}
 
     def _request(self, section: Mapping[str, Any] | None, operation_uid: str = "") -> dict[str, Any]:
-        try:
-            parsed = Transfer.model_validate(section) if section is not None else None
-        except ValidationError as error:
-            first = error.errors()[0]
-            place = ".".join(map(str, ("spec", self._options.direction, *first["loc"])))
-            raise PgherdError(f"{place}: {first['msg']}") from None
-        return request_of(self._action, self._id, parsed, operation_uid)
+        return request_for(self._options.direction, self._id, section, operation_uid)
 
     async def _write(self, section: dict[str, Any] | None) -> None:
         self._request(section)
@@ -237,10 +179,24 @@ class _Move:
                 SECRETS.at(self._session.namespace, name), {"stringData": secret["stringData"]}
             )
 
-    async def _add_users(self, logins: Mapping[str, list[str]]) -> None:
+    async def _label(self, url: Secret | None, *, is_checked: bool) -> None:
+        """Allow the operator to redirect the Secrets of ``--app-secret``."""
+        if not self._options.app_secrets:
+            return
+        if (operation := await self.operation()) and has_switched(operation):
+            raise PgherdError("--app-secret comes too late, because the writes have moved. To fix: edit the Secret")
+        if not is_checked:
+            await self.check(url)
+        await applications.label(self._session, self._name, self._options.app_secrets)
+
+    async def _stored_url(self) -> Secret:
+        secret = await self._session.kube.get(SECRETS.at(self._session.namespace, self._wanted()["secretName"]))
+        return secret.data.get(URL, Secret(""))
+
+    async def _add_users(self, hidden: Mapping[str, list[str]]) -> None:
         """Let the operator give new passwords to the roles whose passwords the source hides."""
         # A dot would name a namespace.
-        users = {role: flags for role, flags in logins.items() if ROLE_NAME.fullmatch(role) and "." not in role}
+        users = {role: flags for role, flags in hidden.items() if ROLE_NAME.fullmatch(role) and "." not in role}
         if users and self._options.direction == "import":
             flags = {
                 role: [flag for flag in users[role] if flag == "NOINHERIT" or not flag.startswith("NO")]
@@ -250,13 +206,10 @@ class _Move:
             await self._session.kube.patch(POSTGRESQLS.at(self._session.namespace, self._name), patch)
             output.say(f"added to spec.users, with new passwords in their Secrets: {', '.join(users)}")
 
-    async def _run(self, mode: str, url: Secret | None, seconds: float) -> Any:
-        """Run the pod's command, and return its result."""
-        session, wanted = self._session, self._wanted()
-        request = self._request(wanted)
-        if url is None:
-            url = (await session.kube.get(SECRETS.at(session.namespace, wanted["secretName"]))).data.get(URL)
-        stdin = json.dumps({**request, "url": url.reveal().strip() if url else ""}).encode()
+    async def _run(self, mode: str, url: Secret, seconds: float, known: Sequence[Sequence[str]] = ()) -> Any:
+        """Run the pod's command with the ``known`` logins of applications, and return its result."""
+        session = self._session
+        stdin = json.dumps({**self._request(self._wanted()), "url": url.reveal().strip(), "logins": known}).encode()
         leader = await primary(session, self._name, await read_members(session, self._name))
         command = Command([*PROGRAM, mode], "postgres", stdin, timeout=seconds)
         done = await execute(session.kube, PODS.at(session.namespace, leader), command)
@@ -278,9 +231,7 @@ class _Move:
                 if operation.is_finished:
                     return TransferReport(phase="done", message=operation.status.message)
                 if report is not None and (goals is None or report.phase in goals):
-                    if report.phase != "switched" or (await self._session.kube.get(self._ref(operation))).step(
-                        "switched"
-                    ):
+                    if report.phase != "switched" or has_switched(operation):
                         return report
                 elif report is not None and report.phase in NEEDS_USER:
                     raise PgherdError(report.message)

@@ -1,0 +1,78 @@
+"""The input of both commands, and its validation."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import parse_qs, quote, urlsplit
+
+import typer
+from pydantic import ValidationError
+
+from pgherd.api.manifest.transfer import Transfer
+from pgherd.cli import output
+from pgherd.errors import PgherdError
+from pgherd.facts.secret import Secret
+from pgherd.plan.operations.transfer import request_of
+
+
+@dataclass(frozen=True)
+class TransferOptions:
+    """``mode`` is one of the flags such as ``switch``, or empty. ``fields`` are those of the manifest's section."""
+
+    direction: str
+    mode: str
+    url: str
+    fields: Mapping[str, object]
+    app_secrets: tuple[str, ...]
+    yes: bool
+
+
+def with_password(url: str) -> Secret:
+    """Add the password from the environment or the terminal. Errors never quote the URL."""
+    try:
+        parts = urlsplit(url)
+        is_complete = (
+            parts.scheme in ("postgres", "postgresql") and parts.username and parts.hostname and parts.port != 0
+        )
+    except ValueError:
+        is_complete = False
+    if not is_complete:
+        raise PgherdError("the URL is incomplete. To fix: write it as postgresql://USER@HOST:PORT/DATABASE")
+    if parts.password is not None or "password" in parse_qs(parts.query):
+        fix = "remove it, and set PGPASSWORD or answer the prompt"
+        raise PgherdError(f"the URL contains a password, which other users can see in the process list. To fix: {fix}")
+    password = os.environ.get("PGPASSWORD", "")
+    if not password:
+        if not sys.stdin.isatty():
+            raise PgherdError("no terminal to ask for the password. To fix: set PGPASSWORD")
+        password = typer.prompt(f"Password of {parts.username} at {parts.hostname}", hide_input=True, err=True)
+    user, _, place = parts.netloc.rpartition("@")
+    login = f"{user.replace('@', '%40')}:{quote(password, safe='')}"
+    return Secret(parts._replace(netloc=f"{login}@{place}").geturl())
+
+
+def request_for(
+    direction: str, identifier: str, section: Mapping[str, Any] | None, operation_uid: str = ""
+) -> dict[str, Any]:
+    """Return the request for the pod. Raises PgherdError if the section is invalid."""
+    try:
+        parsed = Transfer.model_validate(section) if section is not None else None
+    except ValidationError as error:
+        first = error.errors()[0]
+        place = ".".join(map(str, ("spec", direction, *first["loc"])))
+        fix = f". To fix: {fix}" if (fix := first.get("ctx", {}).get("fix")) else ""
+        raise PgherdError(f"{place}: {first['msg']}{fix}") from None
+    return request_of(direction.capitalize(), identifier, parsed, operation_uid)
+
+
+def require_no_obstacles(name: str, options: TransferOptions, obstacles: Sequence[str], notes: Sequence[str]) -> None:
+    """Print the notes. Raises PgherdError if there are obstacles."""
+    for note in notes:
+        output.say(note)
+    if obstacles:
+        listed = "".join(f"\n  {obstacle}" for obstacle in obstacles)
+        raise PgherdError(f"the {options.direction} of {name} is not possible yet:{listed}")
