@@ -263,5 +263,5 @@ def test_a_recovery_without_disk_space_is_refused_before_it_begins() -> None:
         )
         done(place, "look", cluster.name, *at)
         refused = pgherd(place, "bring-back", cluster.name, "--table", "wide", "--yes").stderr
-        assert re.search(r"has [\d.]+ MiB left, and [\d.]+ MiB would come", refused), refused
+        assert re.search(r"has [\d.]+ MiB free, but copying [\d.]+ MiB needs", refused), refused
         assert cluster.ask("SELECT count(*) FROM wide") == 250000

@@ -173,6 +173,13 @@ def test_a_rebuild_needs_a_healthy_leader_and_never_takes_the_leader() -> None:
     ]
 
 
+@pytest.mark.parametrize(("began", "requests"), [("11:59:58", 0), ("11:59:00", 1)])
+def test_a_rebuild_is_requested_again_only_if_the_member_shows_no_reaction(began: str, requests: int) -> None:
+    rebuild = operation("Rebuild", member=ONE, status=running("copy", began, started=REPLICA.postmaster))
+    steps = told([LEADER, REPLICA], rebuild)
+    assert steps.count(f"reinitialize {ONE} (requested by PostgresOperation wish)") == requests
+
+
 def test_a_rebuild_ends_when_postgresql_has_restarted_and_streams() -> None:
     request = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
     copying = REPLICA.but(state="creating replica")
@@ -200,8 +207,6 @@ def test_a_recorded_but_unfinished_step_is_repeated() -> None:
     assert told([LEADER, REPLICA], restart)[1:] == [
         f"restart PostgreSQL in {ONE} (requested by PostgresOperation wish)"
     ]
-    rebuild = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
-    assert told([LEADER, REPLICA], rebuild)[1:] == [f"reinitialize {ONE} (requested by PostgresOperation wish)"]
 
 
 def test_one_operation_at_a_time_the_oldest_first() -> None:

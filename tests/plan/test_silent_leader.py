@@ -8,6 +8,7 @@ from __future__ import annotations
 import pytest
 
 from operation_objects import operation
+from plan.statuses import THEN
 from plan.test_move import claim
 from plan.worlds import LEADER, PREVIOUS, REPLICA, lines, plan
 
@@ -27,7 +28,7 @@ def test_no_replica_is_reinitialized(action: str) -> None:
 
 def test_a_recorded_rebuild_that_has_not_started_waits_for_the_leader() -> None:
     """The operator died between the two."""
-    begun = {"name": "copy", "state": "Running", "before": {"started": REPLICA.postmaster}}
+    begun = {"name": "copy", "state": "Running", "startTime": THEN, "before": {"started": REPLICA.postmaster}}
     request = operation("Rebuild", member=ONE, status={"phase": "Running", "steps": [begun]})
     again = f"reinitialize {ONE} (requested by PostgresOperation wish)"
     assert again in lines(plan([LEADER, REPLICA], extra=[request]), "operations")

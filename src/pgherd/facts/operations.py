@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
+
 from pgherd.facts.view import Part, View
 
 
@@ -14,6 +16,10 @@ class OperationStep(Part, frozen=True, kw_only=True):
     start_time: str | None = None
     completion_time: str | None = None
     before: dict[str, str] = {}
+
+    def age(self, now: datetime) -> timedelta:
+        """Return the time since the step began."""
+        return now - datetime.fromisoformat(self.start_time) if self.start_time else timedelta()
 
 
 class OperationSpec(Part, frozen=True, kw_only=True):

@@ -6,7 +6,7 @@ The request goes to one member, which stores its id, so repeating it takes no se
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 from pgherd.facts.archive import Archive, archive_of
 from pgherd.facts.instances import Instance
@@ -55,7 +55,7 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     if instance is None or not instance.is_healthy:
         return failed(f"{name} is no longer running")
     # The operator may have crashed before it sent the request.
-    is_late = cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > ACKNOWLEDGED_WITHIN
+    is_late = begun.age(cluster.now) > ACKNOWLEDGED_WITHIN
     again = (_request(operation, instance),) if is_late and not archive.backup_pending else ()
     progress = f": {archive.progress}" if archive.progress else ""
     return running(f"{name} is taking a full base backup{progress}", None, *again)

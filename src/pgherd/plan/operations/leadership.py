@@ -7,7 +7,7 @@ cluster without a leader, and is refused while the leader is healthy. It loses a
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 from pgherd.facts.members import DOWN_STATES
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -107,7 +107,7 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
         )
     if leader is not None and leader.name != previous:
         return failed(f"{leader.name} is now the leader, not {candidate}")
-    if cluster.now - datetime.fromisoformat(begun.start_time or cluster.now.isoformat()) > DECIDED_WITHIN:
+    if begun.age(cluster.now) > DECIDED_WITHIN:
         return failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")
     return running(f"promoting {candidate}", None, *filter(None, (again,)))
 

@@ -7,7 +7,7 @@ once, even if the operator crashes. A restart for another reason also counts.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -19,6 +19,8 @@ from pgherd.plan.steps import RestartMember
 
 RESTARTED_WITHIN = timedelta(minutes=10)
 """The shutdown checkpoint and the recovery after it can take a long time."""
+REBUILD_SHOWS_WITHIN = timedelta(seconds=20)
+"""Until then, a member may still report that it streams. A second request would cancel the first one."""
 
 
 def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -31,7 +33,7 @@ def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if begun is None:
             return _begin_restart(cluster, operation, instance)
         if instance.started_at in ("", begun.before.get("started")) or not instance.is_healthy:
-            if _age(cluster, begun) > RESTARTED_WITHIN:
+            if begun.age(cluster.now) > RESTARTED_WITHIN:
                 return failed(f"{instance.name} is not back after {RESTARTED_WITHIN.total_seconds():.0f} s")
             return running(f"{instance.name} restarts", None, *_again(cluster, operation, instance, begun))
     return succeeded(f"restarted: {', '.join(instance.name for instance in members)}")
@@ -98,11 +100,8 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if restarted and instance.is_healthy and instance.streams:
             return succeeded(f"{name} has a new copy and follows the leader")
         state = instance.member.state if instance.member else "not started yet"
-        again = (
-            (_rebuild(operation, instance, repeated=True),)
-            if can_copy and not restarted and state not in COPYING
-            else ()
-        )
+        is_lost = not restarted and state not in COPYING and begun.age(cluster.now) > REBUILD_SHOWS_WITHIN
+        again = (_rebuild(operation, instance, repeated=True),) if is_lost and can_copy else ()
         copying = instance.member.copying if instance.member else ""
         return running(f"{name} copies the data: {copying or state}", None, *again)
     if instance.is_leader:
@@ -131,7 +130,3 @@ def _members(cluster: Cluster, operation: PostgresOperation) -> Sequence[Instanc
     if name and name not in {instance.name for instance in instances}:
         return f"there is no member {name}"
     return [instance for instance in instances if name in ("", instance.name)]
-
-
-def _age(cluster: Cluster, step: OperationStep) -> timedelta:
-    return cluster.now - datetime.fromisoformat(step.start_time or cluster.now.isoformat())

@@ -66,7 +66,7 @@ def asked_again(cluster: Cluster, operation: PostgresOperation, begun: Operation
 def silence(cluster: Cluster, begun: OperationStep, report: UpgradeReport | None) -> timedelta:
     """Time since the member reported last, or since it was asked."""
     said_at = datetime.fromisoformat(report.at) if report is not None and report.at else None
-    return cluster.now - said_at if said_at else age(cluster, begun)
+    return cluster.now - said_at if said_at else begun.age(cluster.now)
 
 
 def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) -> bool:
@@ -85,7 +85,12 @@ def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) 
 def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
     """Return an error if the member that runs the job is no longer the leader; otherwise empty."""
     leader, member = cluster.observed.leader, begun.before.get("member", "")
-    if leader is None or not leader.is_healthy or leader.name == member or age(cluster, begun) <= ACKNOWLEDGED_WITHIN:
+    if (
+        leader is None
+        or not leader.is_healthy
+        or leader.name == member
+        or begun.age(cluster.now) <= ACKNOWLEDGED_WITHIN
+    ):
         return ""
     return f"{member} is no longer the leader; nothing has changed"
 
@@ -98,10 +103,6 @@ def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicCon
         patch={"pause": None},
         addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),
     )
-
-
-def age(cluster: Cluster, step: OperationStep) -> timedelta:
-    return cluster.now - datetime.fromisoformat(step.start_time or cluster.now.isoformat())
 
 
 def only_checks(operation: PostgresOperation) -> bool:

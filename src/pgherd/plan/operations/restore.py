@@ -18,7 +18,6 @@ from pgherd.plan.operations import restore_without_server
 from pgherd.plan.operations.cutover import exchange_data
 from pgherd.plan.operations.pod_job import (
     ASKED_AGAIN_AFTER,
-    age,
     asked_again,
     end_pause,
     is_lost,
@@ -85,7 +84,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, phase: str, message:
         begins = OperationStep(name=EXCHANGE) if exchanging is None else None
         return running(message, begins, *exchange_data(cluster, operation, report_on(cluster, operation)))
     if phase != "done" or leader is None or not leader.is_healthy:
-        if age(cluster, exchanging) > ASKED_AGAIN_AFTER and is_lost(cluster, operation, PREPARE):
+        if exchanging.age(cluster.now) > ASKED_AGAIN_AFTER and is_lost(cluster, operation, PREPARE):
             gone = "the member that was swapping its data is gone; another one takes over with the previous data"
             return Progress(Phase.FAILED, gone, act=(end_pause(cluster, operation),), harmless=True)
         return running(message)

@@ -13,7 +13,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import previous_data, upgrade_report
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.pod_job import ACKNOWLEDGED_WITHIN, ASKED_AGAIN_AFTER, FIRST, age, report_on, said, silence
+from pgherd.plan.operations.pod_job import ACKNOWLEDGED_WITHIN, ASKED_AGAIN_AFTER, FIRST, report_on, said, silence
 from pgherd.plan.operations.progress import Progress, failed, running, succeeded
 from pgherd.plan.operations.rollback import name_data
 from pgherd.plan.operations.steps import StartUpgrade
@@ -41,14 +41,14 @@ def carry_on(cluster: Cluster, operation: PostgresOperation, finding: OperationS
     asked = {one.name: upgrade_report(one, f"{operation.metadata.name}{FIRST}") for one in _reachable(cluster)}
     told = {name: report for name, report in asked.items() if report and report.phase in ("done", "failed")}
     if not told or len(told) < len(asked):
-        if age(cluster, finding) > ANSWERS_WITHIN:
+        if finding.age(cluster.now) > ANSWERS_WITHIN:
             # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_beside(cluster, operation, f"{silent} does not answer"))
         act = [
             _start(cluster, operation, member, only_check=True)
             for member in _reachable(cluster)
-            if asked[member.name] is None and age(cluster, finding) > ACKNOWLEDGED_WITHIN
+            if asked[member.name] is None and finding.age(cluster.now) > ACKNOWLEDGED_WITHIN
         ]
         return running("finding the member with the newest WAL", None, *act)
     name, best = max(told.items(), key=lambda entry: entry[1].wal)
@@ -66,7 +66,7 @@ def _prepare(cluster: Cluster, operation: PostgresOperation, begun: OperationSte
     name, report = begun.before["member"], report_on(cluster, operation)
     member = next((one for one in _reachable(cluster) if one.name == name), None)
     if report is None or report.phase == "check":
-        if report is None and age(cluster, begun) > ANSWERS_WITHIN:
+        if report is None and begun.age(cluster.now) > ANSWERS_WITHIN:
             return failed(_beside(cluster, operation, f"{name} does not answer"))
         patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
         again = member is not None and silence(cluster, begun, report) > patience

@@ -32,7 +32,6 @@ from pgherd.plan.operations.pod_job import (
     FIRST_CHECK,
     MEMBERS,
     UPGRADE,
-    age,
     asked_again,
     end_pause,
     is_lost,
@@ -188,7 +187,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report:
         return running(report.message, begins, *exchange_data(cluster, operation, report))
     leader = cluster.observed.leader
     if leader is None or leader.server_version != target or not leader.is_healthy:
-        if age(cluster, upgrading) > ASKED_AGAIN_AFTER and is_lost(cluster, operation):
+        if upgrading.age(cluster.now) > ASKED_AGAIN_AFTER and is_lost(cluster, operation):
             return _give_up(cluster, operation)
         return running(report.message)
     if operation.step(MEMBERS) is None:
