@@ -90,8 +90,9 @@ def import_everything(service: Server, local: Server, directory: Path, method: s
 def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Server, directory: Path) -> None:
     shop = new_shop(service, "ALTER TABLE orders ENABLE ALWAYS TRIGGER note")
     run(service, shop, "CREATE ROLE stranger LOGIN; CREATE TABLE theirs (); ALTER TABLE theirs OWNER TO stranger")
+    run(service, "postgres", "CREATE ROLE admin LOGIN")
     run(local, "postgres", f"CREATE DATABASE {shop}")
-    run(local, shop, "CREATE TABLE mine ()")
+    run(local, shop, "CREATE TABLE mine (); CREATE ROLE admin")
     findings = check.run(Move.of(local, service, directory, shop).transfer())
     assert findings.obstacles == [
         "master lacks the rights of stranger, the owner of the table public.theirs. To fix: GRANT stranger TO master",
@@ -102,6 +103,7 @@ def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Serv
     ]
     assert any("public.audit (8.0 KiB) is copied during the switch" in note for note in findings.notes)
     assert "stranger" in findings.logins
+    assert "these roles cannot log in at the target, so their clients need other roles: admin" in findings.notes
     assert traces(service, shop) == []
 
     wrong = Move.of(local, service, directory, shop).transfer(url=f"postgresql://master:typo@127.0.0.1:{service.port}")

@@ -202,14 +202,17 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
         found += check_database.find(request, link)
     found += of_source(request, source, [link.source for link in links])
     found += _of_volume(target, links)
-    present = {name for (name,) in target.server.rows("SELECT rolname FROM pg_roles")}
-    foreign = present - logins.created_roles(target.server)
+    can_login = dict(target.server.rows("SELECT rolname, rolcanlogin FROM pg_roles"))
+    foreign = can_login.keys() - logins.created_roles(target.server)
     found += logins.obstacles_at_target(transfer, links, foreign)
     wanted = [role for role in roles.read(links[0].source) if role.can_login]
-    if kept := [role.name for role in wanted if role.name in foreign]:
+    existing = [role.name for role in wanted if role.name in foreign]
+    if kept := [name for name in existing if can_login[name]]:
         found.append(f"these roles exist at the target and keep their passwords there: {', '.join(kept)}")
+    if barred := [name for name in existing if not can_login[name]]:
+        found.append(f"these roles cannot log in at the target, so their clients need other roles: {', '.join(barred)}")
     known = {login.user for login in logins.of(request, [link.source.name for link in links])}
-    hidden = [role for role in wanted if role.name not in present | known and not role.password]
+    hidden = [role for role in wanted if role.name not in can_login.keys() | known and not role.password]
     if hidden:
         found.append(f"these roles need new passwords: {', '.join(role.name for role in hidden)}")
     return replace(Findings.of(found), logins={role.name: list(role.flags) for role in hidden})

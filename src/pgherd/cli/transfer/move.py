@@ -34,7 +34,7 @@ CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
 PAUSE = 0.5
 NEEDS_USER = ("blocked", "paused", "refused", UNSTARTED)
 QUESTIONS = {
-    "switch": "Move the writes to the target? The source becomes read-only, and its sessions are disconnected. {pause}",
+    "switch": "Move the writes to the target? The source becomes read-only, and its sessions are closed. {effect}",
     "back": "Return the writes to the source? No rows are lost. Sessions are disconnected, and writes pause briefly.",
     "confirm": "Finish the {direction}? There will be no way back, and the source stays read-only.",
     "cancel": "Cancel the {direction}? The copy is dropped, and the source stays as it is.",
@@ -102,13 +102,15 @@ class Move:
         if mode in ("back", "confirm") and not is_switched:
             raise PgherdError(f"the writes have not moved yet. To fix: {self.command} --switch, or --cancel")
         is_dump = self._wanted().get("method") == "dump"
-        pause = "Writes stop for the whole copy." if is_dump else "Writes pause for a few seconds."
+        effect = "Writes stop for the whole copy." if is_dump else "Writes pause for a few seconds."
+        if not self._wanted().get("wayBack"):
+            effect += " There is no way back without --way-back."
         await self._label(None, is_checked=False)
         moves = mode == "back" or (mode == "switch" and not is_switched)
         apps = await applications.secrets_of(self._session, self._name) if moves else []
         readers = await applications.readers(self._session, apps)
         restarts = f" These Deployments restart: {', '.join(readers)}." if readers else ""
-        confirm(QUESTIONS[mode].format(direction=direction, pause=pause) + restarts, yes=self._options.yes)
+        confirm(QUESTIONS[mode].format(direction=direction, effect=effect) + restarts, yes=self._options.yes)
         if mode == "switch" and not is_switched:
             # Without a stage, the request is the same, and the worker keeps running.
             stage = {"stage": "follow"} if "stage" in self._wanted() else {}
@@ -194,10 +196,15 @@ class Move:
         return secret.data.get(URL, Secret(""))
 
     async def _add_users(self, hidden: Mapping[str, list[str]]) -> None:
-        """Let the operator give new passwords to the roles whose passwords the source hides."""
+        """Let the operator give new passwords to the roles whose passwords the source hides. Name the others."""
         # A dot would name a namespace.
         users = {role: flags for role, flags in hidden.items() if ROLE_NAME.fullmatch(role) and "." not in role}
-        if users and self._options.direction == "import":
+        is_import = self._options.direction == "import"
+        for role in sorted(hidden.keys() - users.keys() if is_import else hidden):
+            quoted = '"' + role.replace('"', '""') + '"'
+            fix = f"before the switch, run in psql at the target: \\password {quoted}"
+            output.note(f"the role {role} gets no password. To fix: {fix}", style="yellow")
+        if users and is_import:
             flags = {
                 role: [flag for flag in users[role] if flag == "NOINHERIT" or not flag.startswith("NO")]
                 for role in users
