@@ -38,9 +38,9 @@ async def test_responses_of_another_cluster_are_ignored(theirs: Group) -> None:
     body = b'{"metadata": {"name": "ours-0"}, "status": {"phase": "Running", "podIP": "%s"}}' % HERE.encode()
     pods = [decoding.decode(Pod, body)]
     async with aiohttp.ClientSession() as http:
-        found = await ask_members(http, pods, "spilo-role", "ours")
+        found = await ask_members(http, pods, "", "ours")
         assert found == Unknown(f"Patroni at {HERE} belongs to cluster theirs")
-        assert isinstance(await ask_members(http, pods, "spilo-role", "theirs"), PatroniCluster)
+        assert isinstance(await ask_members(http, pods, "", "theirs"), PatroniCluster)
 
 
 async def test_nothing_is_done_to_another_cluster(theirs: Group) -> None:

@@ -89,6 +89,12 @@ class Observed:
         elsewhere = namespace not in ("", self.key.namespace)
         return self.children.get(kind, {}).get(f"{namespace}/{name}" if elsewhere else name)
 
+    @property
+    def lock_holder(self) -> str:
+        """The member that Patroni's leader lock names, even if the lock has expired; empty if there is none."""
+        locks = (self.child("ConfigMap", f"{self.key.name}-leader"), self.child("Endpoints", self.key.name))
+        return next(filter(None, (lock.metadata.annotations.get("leader") for lock in locks if lock is not None)), "")
+
     def unread_because(self, kind: str, namespace: str, name: str) -> str:
         """Return the reason why this object could not be read, or an empty string."""
         return self.unread.get(f"{kind} {namespace}/{name}") or self.unread.get(kind, "")

@@ -1,7 +1,11 @@
 """Asks Patroni about a cluster: one member answers for all.
 
-The leader is asked first, because its view is the freshest, then the others. Each has a few seconds to answer. When
-none does, the members are an ``Unknown``.
+The holder of the leader lock is asked first, then the others. Each has a few seconds to answer. When none does, the
+members are an ``Unknown``.
+
+The order protects data. If the original Patroni is asked just after it has lost a race for the lock, it takes the lock
+anyway (:mod:`pgherd_instance.patroni.leader_race`). The winner's write starts a pass at that very moment, while the
+pods' labels still name the previous leader.
 """
 
 from __future__ import annotations
@@ -42,14 +46,13 @@ async def member_statuses(http: aiohttp.ClientSession, pods: Iterable[Pod]) -> d
 
 
 async def ask_members(
-    http: aiohttp.ClientSession, pods: Iterable[Pod], role_label: str, scope: str
+    http: aiohttp.ClientSession, pods: Iterable[Pod], lock_holder: str, scope: str
 ) -> PatroniCluster | Unknown:
     """Return the view of the first responding member of the cluster ``scope``, or the reasons why none responded."""
     reachable = [pod for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
     if not reachable:
         return Unknown("no pod runs")
-    leaders = ("master", "primary", "standby_leader")
-    reachable.sort(key=lambda pod: pod.metadata.labels.get(role_label) not in leaders)
+    reachable.sort(key=lambda pod: pod.metadata.name != lock_holder)
     reasons = []
     for pod in reachable:
         try:

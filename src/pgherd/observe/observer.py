@@ -96,7 +96,7 @@ class Observer:
         role_label = config.kubernetes.pod_role_label
         pods: list[Pod] = list(observed.pods)
         patroni, statuses, gates = await asyncio.gather(
-            ask_members(self.http, pods, role_label, key.name),
+            ask_members(self.http, pods, observed.lock_holder, key.name),
             member_statuses(self.http, pods),
             answering_gates(self.http, observed.pooler_gates),
         )

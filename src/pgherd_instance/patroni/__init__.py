@@ -10,6 +10,7 @@
 * ``handover``: a stopping primary releases the leader lock without fixed pauses.
 * ``keepalive``: the supervisor is Patroni's watchdog.
 * ``leader_key``: a stopping primary keeps the leader key unless a replica has all commits.
+* ``leader_race``: the loser of a race for the leader lock cannot overwrite the winner.
 * ``missed_settings``: settings that change during startup are applied afterwards.
 * ``reinitialize``: a member that cannot follow the leader (``divergence``, ``missing_wal``) is reinitialized.
 * ``replayed_settings``: a replica starts with the limits that old WAL requires.

@@ -20,6 +20,7 @@ CHANGES = (
     "handover",
     "keepalive",
     "leader_key",
+    "leader_race",
     "missed_settings",
     "upgrades",
     "reinitialize",

@@ -120,7 +120,9 @@ class Summaries:
         self._apply(server.query(STATE)[0][3])
         # A fast shutdown would wait for the process that waits. No client has written yet.
         server.stop(mode="immediate", block_callbacks=True)
-        server.start(block_callbacks=True, role=PostgresqlRole.PRIMARY)
+        # Without the lock, Patroni's next cycle starts it as a replica.
+        if self._ha.is_leader():
+            server.start(block_callbacks=True, role=PostgresqlRole.PRIMARY)
 
     def _apply(self, unreadable: int) -> None:
         self._failures, self.unreadable = 0, unreadable

@@ -100,8 +100,8 @@ async def read_members(session: ReadingSession, name: str, *, ask_patroni: bool 
         return NO_MEMBERS
     labels = statefulset["spec"]["selector"].get("matchLabels") or {}
     pods = await pods_of(session, name, labels)
-    view = await _ask(name, pods) if ask_patroni else Unknown("Patroni was not asked")
     on_pods = view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in pods})
+    view = await _ask(name, pods, on_pods) if ask_patroni else Unknown("Patroni was not asked")
     rows = tuple(_row(instance, on_pods.member(instance.name)) for instance in instances(pods, view, ""))
     return Members(rows, labels, view, _superuser(statefulset), tuple(pods))
 
@@ -140,12 +140,19 @@ def _superuser(statefulset: Mapping[str, Any]) -> str:
     return next((str(value) for value in values if value), "postgres")
 
 
-async def _ask(name: str, pods: Sequence[Pod]) -> PatroniCluster | Unknown:
-    """Query all pods concurrently, so a dead one causes no delay. Answers about other clusters are ignored."""
-    addresses = [pod.status.pod_ip for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
-    if not addresses:
+async def _ask(name: str, pods: Sequence[Pod], on_pods: PatroniCluster) -> PatroniCluster | Unknown:
+    """Query the pods that claim to lead, concurrently, because a dead one may still claim it.
+
+    Other members are not asked, for the reason in :mod:`pgherd.observe.members`. Answers about other clusters are
+    ignored.
+    """
+    running = [pod for pod in pods if pod.status.pod_ip and pod.status.phase == "Running"]
+    if not running:
         return Unknown("no pod runs")
-    requests = [asyncio.ensure_future(read_cluster(address)) for address in addresses]
+    leaders = {member.name for member in on_pods.members if member.role in LEADERS}
+    requests = [
+        asyncio.ensure_future(read_cluster(pod.status.pod_ip)) for pod in running if pod.metadata.name in leaders
+    ]
     try:
         async with asyncio.timeout(REACHABLE_WITHIN):
             for answer in asyncio.as_completed(requests):
