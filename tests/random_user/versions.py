@@ -23,8 +23,30 @@ def release(directory: Path) -> Path:
     archive = subprocess.run(["git", "archive", RELEASE, "src"], cwd=ROOT, capture_output=True, check=True).stdout
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+    _adapt_localkube(directory / "src")
     subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
     return directory / "src"
+
+
+def _adapt_localkube(source: Path) -> None:
+    """Change two things in the release's stand-in for Kubernetes. Its operator and pods stay as they are."""
+    pause, connect = (
+        "        self.transport.pause_reading()\n",
+        "        loop = asyncio.get_running_loop()\n        for ",
+    )
+    changes = (
+        # Pods would import this checkout, which is installed in the environment.
+        ("inside.py", "if around.sandbox.pythonpath:", "if True:"),
+        ("inside.py", "= around.sandbox.pythonpath", f"= around.sandbox.pythonpath or {str(source)!r}"),
+        # Before Python 3.11.4, a Service would drop the first bytes of a client.
+        ("proxy.py", pause, ""),
+        ("proxy.py", connect, pause + connect),
+    )
+    for name, old, new in changes:
+        file = source / "localkube/node" / name
+        text = file.read_text()
+        assert text.count(old) == 1, (name, old)
+        file.write_text(text.replace(old, new))
 
 
 def install(machine: LocalkubePlatform, source: Path) -> None:
