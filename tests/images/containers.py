@@ -18,6 +18,8 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "240"))
+EMULATION = {name: value for name, value in os.environ.items() if name == "QEMU_CPU"}
+"""``QEMU_CPU=cortex-a72`` makes an emulated ARM image fast enough for the tests."""
 # The capabilities that containerd and docker give to root ("Runtime privilege and Linux capabilities").
 USUAL_CAPABILITIES = (
     "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FSETID", "CAP_FOWNER", "CAP_MKNOD", "CAP_NET_RAW", "CAP_SETGID",
@@ -148,7 +150,7 @@ class Container:
             "terminal": False,
             "args": list(command),
             "cwd": "/",
-            "env": [f"{name}={value}" for name, value in self.environment.items()],
+            "env": [f"{name}={value}" for name, value in {**EMULATION, **self.environment}.items()],
             "user": {"uid": security.user, "gid": security.group, "additionalGids": list(security.groups)},
             "noNewPrivileges": not security.may_gain,
             "capabilities": {
