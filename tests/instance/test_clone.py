@@ -61,6 +61,17 @@ def test_an_impossible_clone_is_refused(options: list[str], tmp_path: Path, time
     assert not (tmp_path / "data").exists()
 
 
+def test_a_time_before_a_rollback_needs_the_newer_version(options: list[str], tmp_path: Path) -> None:
+    """The archive of 17 stands for the upgrade that was rolled back, and its copy for the version that runs again."""
+    patroni = tmp_path / "patroni.yml"
+    patroni.write_text(patroni.read_text().replace("postgresql/18", "postgresql/16"))
+    (tmp_path / "postgresql/17").mkdir(parents=True)
+    (tmp_path / "wal/16").rmdir()
+    (tmp_path / "wal/16").symlink_to(WALG)
+    with pytest.raises(InstanceError, match=r'is 16, but the source ran PostgreSQL 17 at .*\. Set it to "17"'):
+        from_archive([*options, "--recovery-target-time=2026-12-17T07:25:22+00:00", "--dry-run"])
+
+
 def installed(pod: Pod, majors: Iterable[int]) -> None:
     for major in majors:
         (pod.root / f"usr/lib/postgresql/{major}").symlink_to(binaries(major))

@@ -21,7 +21,7 @@ from random_user.catalog import (
     without_previous_data,
 )
 from random_user.changes import set_parameter
-from random_user.checks import refused
+from random_user.checks import refused, wait_until_healthy
 from random_user.ledger import Snapshot
 from random_user.team import Team, timestamp
 
@@ -81,6 +81,9 @@ def _roll_back(team: Team) -> int:
 def back(team: Team) -> None:
     if (version := _roll_back(team)) != team.version:
         team.set(f"postgresql.version={version}")
+        wait_until_healthy(team.cluster)
+        before_rollback = timestamp(team.history[-1].time)
+        refused(team, "restore", team.name, "--in-place", "--at", before_rollback, fix="without --in-place")
 
 
 @operation(with_previous_data, weight=5)

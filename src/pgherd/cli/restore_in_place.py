@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import UTC
+from datetime import UTC, datetime
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, follow
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests
+from pgherd.client.recovery.archive import archive_at, archive_content
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
@@ -17,6 +18,7 @@ from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
@@ -29,6 +31,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
     async with invocation.session() as session:
         source = await find(session, name)
         require(timestamp, await restorable_with(session, name, timestamp))
+        await _require_current_version(session, name, timestamp)
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}
         check = requests.operation_manifest(session, name, "Restore", {**arguments, "check": "true"})
         await follow(session, await requests.request(session, name, check))
@@ -65,3 +68,11 @@ async def _wait_for_primary(session: Session, name: str) -> None:
 async def _has_primary(session: Session, name: str) -> bool:
     leader = (await read_members(session, name)).leader
     return leader is not None and leader.healthy
+
+
+async def _require_current_version(session: Session, name: str, timestamp: datetime) -> None:
+    """Raise PgherdError for a time between an upgrade and its rollback, whose writes the current archive lacks."""
+    then, now = await archive_at(session, name, timestamp), await archive_content(session, name)
+    if then.major > now.major:
+        fix = "restore it to a new cluster, without --in-place"
+        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, which was rolled back. To fix: {fix}")

@@ -22,7 +22,7 @@ import psycopg
 from pgarchive import environment, progress, recovery, target_search
 from pgarchive import restore as restoring
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.errors import ArchiveError
 from pgherd_instance.config import wal_environment
 from pgherd_instance.data import basebackup, copy_progress
@@ -96,7 +96,9 @@ def from_archive(arguments: Sequence[str]) -> int:
         inclusive=options.recovery_target_inclusive == "true",
     )
     try:
-        variables, archive, choice, limit = _find(environment.enter(options.environment), target)
+        given = environment.enter(options.environment)
+        _refuse_newer_version(given, target)
+        variables, archive, choice, limit = _find(given, target)
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
         if not options.dry_run:
             copy = Copy.beginning(connection.patroni(), options.datadir)
@@ -133,13 +135,34 @@ def _time(text: str) -> datetime | None:
     return time
 
 
+def _refuse_newer_version(variables: Mapping[str, str], target: Target) -> None:
+    """Raise ConfigurationError if the source ran a higher major version than this pod at the target time.
+
+    After the rollback of an upgrade, the older archive also covers that time, but without the writes of the clients.
+    """
+    if target.time is None or target.timeline is not None:
+        return
+    own = int(connection.major())
+    installed = (int(path.name) for path in connection.programs().parents[1].glob("[0-9][0-9]"))
+    for major in range(max(installed, default=own), own, -1):
+        for candidate in _directories(variables, [major]):
+            try:
+                answer = choose(read_contents(open_archive(candidate)), target)
+            except ArchiveError as error:
+                logger.warning("cannot tell whether the source ran PostgreSQL %d: %s", major, error)
+                continue
+            if not isinstance(answer, Impossible):
+                problem = f"is {own}, but the source ran PostgreSQL {major} at {target}"
+                raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{major}"')
+
+
 def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
     """Find the archive that covers the target. An upgraded source has one for each major version.
 
     Returns (its variables, the archive, the backups to restore, the recovery target for the server).
     """
     refusal: Impossible | None = None
-    for candidate in _directories(variables, int(connection.major())):
+    for candidate in (*_directories(variables, range(int(connection.major()), OLDEST - 1, -1)), variables):
         archive = open_archive(candidate)
         contents = read_contents(archive)
         answer = target_search.find(archive, contents, target)
@@ -152,11 +175,9 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")
 
 
-def _directories(variables: Mapping[str, str], newest: int) -> Iterator[Mapping[str, str]]:
-    """Yield the variables for each version, newest first, unless the prefix has a version. Then yield them
-    unchanged."""
+def _directories(variables: Mapping[str, str], majors: Sequence[int]) -> Iterator[Mapping[str, str]]:
+    """Yield the variables for the directory of each version. Yields nothing if the prefix names a version itself."""
     for name, prefix in variables.items():
         if name.startswith(("WALG_", "WALE_")) and name.endswith("_PREFIX") and prefix.rstrip("/").endswith("/wal"):
-            versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in range(newest, OLDEST - 1, -1))
+            versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in majors)
             yield from filter(wal_environment.has_directory, versions)
-    yield variables

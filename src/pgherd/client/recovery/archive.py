@@ -14,7 +14,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from pgherd.client.recovery import walg
-from pgherd.client.recovery.archive_pod import read_archives
+from pgherd.client.recovery.archive_pod import PROGRAM, Archive, read_archives
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import KubernetesError, PgherdError
@@ -50,6 +50,14 @@ class ArchiveContent:
     windows: Sequence[Window] | None
     uid: str = ""
 
+    @property
+    def major(self) -> int:
+        """The highest major version of its backups; 0 if unknown."""
+        return max((int(backup.get("serverVersion") or 0) // 10000 for backup in self.backups), default=0)
+
+    def covers(self, timestamp: datetime) -> bool:
+        return any(window.start <= timestamp <= window.end for window in self.windows or ())
+
 
 class NoProgram(PgherdError):
     """The pod's image does not include ``pgarchive``."""
@@ -68,12 +76,35 @@ async def archive_content(session: Session, name: str) -> ArchiveContent:
     return ArchiveContent(backups, as_windows(windows))
 
 
+async def archive_at(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
+    """Read the archive with the data of that time. Each major version has its own.
+
+    After the rollback of an upgrade, two cover the time in between. The clients' writes are in the newer version's.
+    """
+    covering = [
+        content for content in map(_content, await _of_all_versions(session, name)) if content.covers(timestamp)
+    ]
+    return max(covering, key=lambda content: content.major) if covering else await archive_content(session, name)
+
+
+async def _of_all_versions(session: Session, name: str) -> Sequence[Archive]:
+    """Empty if the image cannot list them."""
+    if not (pod := await _reader(session, name)):
+        return await read_archives(session, name)
+    command = Command([PROGRAM], CONTAINER, timeout=TIMEOUT, reads=True)
+    try:
+        done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+    except KubernetesError:
+        return ()
+    return () if done.exit_code else list(json.loads(done.stdout.splitlines()[-1]))
+
+
 async def archives_of_deleted(session: Session, name: str) -> Sequence[ArchiveContent]:
     """The archives of all clusters that had this name, the one with the newest data first. Raises PgherdError."""
     return tuple(map(_content, await read_archives(session, name, deleted=True)))
 
 
-def _content(archive: Mapping[str, Any]) -> ArchiveContent:
+def _content(archive: Archive) -> ArchiveContent:
     return ArchiveContent(archive["backups"], as_windows(archive["windows"]), archive["uid"])
 
 

@@ -70,11 +70,10 @@ def with_archived_version(source: Object, content: ArchiveContent) -> Object:
 
     A running cluster ignores a lower version, but an older PostgreSQL could not read the archive.
     """
-    data = max((int(backup.get("serverVersion") or 0) // 10000 for backup in content.backups), default=0)
     server = source["spec"]["postgresql"]
-    if data <= int(server["version"]):
+    if content.major <= int(server["version"]):
         return source
-    return {**source, "spec": {**source["spec"], "postgresql": {**server, "version": str(data)}}}
+    return {**source, "spec": {**source["spec"], "postgresql": {**server, "version": str(content.major)}}}
 
 
 def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
