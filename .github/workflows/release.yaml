@@ -19,7 +19,7 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
         # Some tests run the previous release from the history.
@@ -31,6 +31,7 @@ jobs:
           TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
       # Ubuntu restricts the user namespaces that local pods need without root.
       - run: sudo --preserve-env=CI bash .ci/run
+      - run: sudo --preserve-env=CI make test-long
 
   build:
     strategy:

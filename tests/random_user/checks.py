@@ -111,8 +111,10 @@ def true_forecast(team: Team) -> Iterator[None]:
 def rollback_stays(team: Team) -> Iterator[None]:
     """Require that the data for ``--back`` outlives the block, unless a command says that it does not."""
     had, content, begin = team.previous_data(), team.previous, time.time()
+    # A replica may still report that it replicates, until it has copied the last sequences.
+    replicates = had and team.is_rollback_lossless()
     yield
-    if had and had.follow and team.previous is content:
+    if replicates and team.previous is content:
         # The previous version has replicated until some time in this step.
         team.previous = team.previous and team.application.ledger.snapshot(begin - REPLICATION_LAG, time.time())
     announced = re.search("previous data|--back|--confirm", team.output)

@@ -8,7 +8,6 @@ import time
 import yaml
 
 from clusters import Cluster
-from pgherd.facts.upgrades import read_previous_data
 from platforms import eventually
 from random_user.application import PRICES
 from random_user.catalog import (
@@ -68,8 +67,7 @@ def can_roll_back(team: Team) -> bool:
 def _roll_back(team: Team) -> int:
     """Return the version that runs afterwards."""
     previous = team.previous_data()
-    primary = team.cluster.pods()[team.cluster.primary()]
-    is_lossless = previous.follow and read_previous_data(primary["metadata"]["annotations"])
+    is_lossless = team.is_rollback_lossless()
     with team.replacing_data(None if is_lossless else team.previous):
         said = team.pgherd(_command_for_previous_data(team), team.name, "--back", "--yes")
     assert is_lossless or re.search("loses|lost", said), "the rollback did not announce its loss"

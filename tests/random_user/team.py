@@ -99,6 +99,12 @@ class Team:
         annotations = (pod["metadata"].get("annotations", {}) for pod in self.cluster.pods().values())
         return next(filter(None, map(read_previous_data, annotations)), None)
 
+    def is_rollback_lossless(self) -> bool:
+        """True if the previous version replicates in the primary's pod."""
+        primary = self.cluster.pods().get(self.cluster.primary())
+        previous = primary and read_previous_data(primary["metadata"].get("annotations", {}))
+        return bool(previous and previous.follow)
+
     def ask(self, query: str, role: str = ROLE) -> Any:
         """Return the first value of the result, once the database is reachable."""
         route = replace(self.route, role=role)

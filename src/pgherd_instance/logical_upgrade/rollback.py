@@ -148,9 +148,12 @@ def _identifier(place: Place, note: Note) -> str:
 
 
 def _other_leader(store: Store) -> str:
-    """Return a message if another member is the leader. Without a leader, this member may still become it."""
+    """Return a message if another member is the leader. Without a leader, this member may still become it.
+
+    The message names this member, because the leader may have changed several times since it lost the lead.
+    """
     leader = store.read().leader
-    return f"{leader.name} is the leader" if leader and leader.name not in ("", store.name) else ""
+    return f"{store.name} lost the lead" if leader and leader.name not in ("", store.name) else ""
 
 
 def _accepts_writes(conninfo: str) -> bool:
