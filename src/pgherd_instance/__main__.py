@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Sequence
 
-from pgherd_instance import LOG_FORMAT, imports, signals
+from pgherd_instance import LOG_FORMAT, imports, program, signals
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.main import termination_log
 
@@ -73,4 +73,4 @@ def main(arguments: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    program.run(lambda: main(sys.argv[1:]))
