@@ -106,6 +106,8 @@ def _configuration(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator
         missing = cluster.previous_position - begin
         if missing > int(dynamic.get("maximum_lag_on_failover") or MAXIMUM_LAG):
             yield f"{cluster.leader} leads on timeline {timeline + 1} without the last {missing} bytes of WAL"
+        # The position is used up. After a rollback it belongs to other data, and would fail this leader's next start.
+        cluster.previous_position = 0
     cluster.promotions = len(history)
 
 
