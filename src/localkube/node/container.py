@@ -69,7 +69,8 @@ class Container:
         self._record = Record(**saved)
         self._stopping = asyncio.Event()
         self.adopted = asyncio.Event()
-        self._shim = 0
+        # Known from the start, because a pod that is terminating is stopped before its containers are adopted.
+        self._shim = self._surviving_shim()
         self.state: Object = before.get("state") or {"waiting": {"reason": "ContainerCreating"}}
         self.ready = bool(before.get("ready"))
 
@@ -162,12 +163,17 @@ class Container:
             self.adopted.set()
             self._set({"terminated": self._record.last})
             return int(self._record.last["exitCode"])
-        prefix = self._prefix()
-        with contextlib.suppress(OSError, ValueError):
-            shim = int(prefix.with_suffix(".pid").read_text())
-            if processes.mark_of(shim) == self._record.id and processes.is_running(shim):
-                return await self._attend(shim)
+        if shim := self._surviving_shim():
+            return await self._attend(shim)
         return await self._finish(self._record.started)
+
+    def _surviving_shim(self) -> int:
+        """Return the PID of the shim that an earlier localkube started, or 0 if it does not run."""
+        with contextlib.suppress(OSError, ValueError):
+            shim = int(self._prefix().with_suffix(".pid").read_text())
+            if processes.mark_of(shim) == self._record.id and processes.is_running(shim):
+                return shim
+        return 0
 
     async def _start_until_possible(self) -> int:
         """Start the container and wait for its exit. Retry a start that is not yet possible, and report why."""

@@ -6,6 +6,8 @@ import asyncio
 import contextlib
 import socket
 
+import pytest
+
 from local_machine import EVERY_WAY, all_of, local_machine
 from localkube.node import processes
 
@@ -36,6 +38,24 @@ async def test_a_new_localkube_takes_over_what_it_finds(namespaces: bool) -> Non
         assert machine.pod("stays")["status"]["podIP"] == address
         (machine.root("stays", "c") / "go").touch()
         await machine.until("it is still watched", lambda: machine.pod("stays")["status"]["phase"] == "Failed")
+
+
+@EVERY_WAY
+@pytest.mark.parametrize(("on_sigterm", "grace"), [("exit 0", 3600), ("", 1)], ids=["exits", "must be killed"])
+async def test_a_new_localkube_stops_a_pod_that_is_terminating(namespaces: bool, on_sigterm: str, grace: int) -> None:
+    async with local_machine(namespaces=namespaces) as machine:
+        init = {"name": "i", "image": "test/python", "command": ["true"]}
+        script = f"trap '{on_sigterm}' TERM; echo up; while :; do sleep 0.1; done"
+        machine.make_pod("p", script, spec={"initContainers": [init]})
+        await machine.logged("p", "up")
+        pids = all_of(machine, "p")
+        runners, machine.cluster.runners = machine.cluster.runners, ()
+        await machine.cluster.restart()
+        machine.api.delete("pods", "default", "p", grace=grace)
+        machine.cluster.runners = runners
+        await machine.cluster.restart()
+        await machine.until("the pod is deleted", lambda: not machine.api.list("pods"))
+        assert not {pid for pid in pids if processes.is_running(pid)}
 
 
 async def test_drain_ends_all_and_the_next_start_resumes() -> None:
