@@ -13,9 +13,12 @@ from instance.pods import Pod, Pods, wait
 from localkube.node.packages import MAJORS
 from object_stores import Servers
 from pgarchive.store import open_store
+from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data.clone import from_archive
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server.connection import PATRONI_YML
+from pgherd_instance.upgrade import restore_in_place
+from pgherd_instance.upgrade.place import Place
 from postgresql_server import binaries
 from scripted_store import NO_BACKEND, RESET, SLOW_DOWN, Fault, scripted_store
 
@@ -61,15 +64,34 @@ def test_an_impossible_clone_is_refused(options: list[str], tmp_path: Path, time
     assert not (tmp_path / "data").exists()
 
 
-def test_a_time_before_a_rollback_needs_the_newer_version(options: list[str], tmp_path: Path) -> None:
+@pytest.fixture
+def rolled_back(options: list[str], tmp_path: Path) -> None:
     """The archive of 17 stands for the upgrade that was rolled back, and its copy for the version that runs again."""
     patroni = tmp_path / "patroni.yml"
     patroni.write_text(patroni.read_text().replace("postgresql/18", "postgresql/16"))
     (tmp_path / "postgresql/17").mkdir(parents=True)
     (tmp_path / "wal/16").rmdir()
     (tmp_path / "wal/16").symlink_to(WALG)
+
+
+@pytest.mark.usefixtures("rolled_back")
+def test_a_time_before_a_rollback_needs_the_newer_version(options: list[str]) -> None:
     with pytest.raises(InstanceError, match=r'is 16, but the source ran PostgreSQL 17 at .*\. Set it to "17"'):
         from_archive([*options, "--recovery-target-time=2026-12-17T07:25:22+00:00", "--dry-run"])
+
+
+@pytest.mark.usefixtures("rolled_back")
+def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> None:
+    """The pod must refuse it, because a PostgresOperation may be written by hand."""
+    (tmp_path / "env/WALG_FILE_PREFIX").write_text(f"{tmp_path}/wal/16")
+    patroni = yaml.safe_load((tmp_path / "patroni.yml").read_text())
+    patroni["postgresql"][FROM_ARCHIVE] = {"environment": f"{tmp_path}/env"}
+    (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni))
+    place, time = Place.configured(patroni), "2026-12-17T07:25:22+00:00"
+    with pytest.raises(InstanceError, match=r"ran PostgreSQL 17, which was rolled back\. To fix: restore into a new"):
+        restore_in_place.check(place, time)
+    (tmp_path / "wal/17").unlink()
+    assert "reach that time" in restore_in_place.check(place, time)
 
 
 def installed(pod: Pod, majors: Iterable[int]) -> None:

@@ -13,7 +13,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
 
@@ -22,9 +22,9 @@ import psycopg
 from pgarchive import environment, progress, recovery, target_search
 from pgarchive import restore as restoring
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.choose import Choice, Impossible, Target, choose
+from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
-from pgherd_instance.config import wal_environment
+from pgherd_instance.archive import versions
 from pgherd_instance.data import basebackup, copy_progress
 from pgherd_instance.data.copied_data import Copy
 from pgherd_instance.data.replay import reporting_progress
@@ -136,24 +136,10 @@ def _time(text: str) -> datetime | None:
 
 
 def _refuse_newer_version(variables: Mapping[str, str], target: Target) -> None:
-    """Raise ConfigurationError if the source ran a higher major version than this pod at the target time.
-
-    After the rollback of an upgrade, the older archive also covers that time, but without the writes of the clients.
-    """
-    if target.time is None or target.timeline is not None:
-        return
-    own = int(connection.major())
-    installed = (int(path.name) for path in connection.programs().parents[1].glob("[0-9][0-9]"))
-    for major in range(max(installed, default=own), own, -1):
-        for candidate in _directories(variables, [major]):
-            try:
-                answer = choose(read_contents(open_archive(candidate)), target)
-            except ArchiveError as error:
-                logger.warning("cannot tell whether the source ran PostgreSQL %d: %s", major, error)
-                continue
-            if not isinstance(answer, Impossible):
-                problem = f"is {own}, but the source ran PostgreSQL {major} at {target}"
-                raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{major}"')
+    """Raise ConfigurationError if the source ran a higher major version than this pod at the target time."""
+    if target.time is not None and target.timeline is None and (major := versions.newer_at(variables, target)):
+        problem = f"is {connection.major()}, but the source ran PostgreSQL {major} at {target}"
+        raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{major}"')
 
 
 def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
@@ -162,7 +148,7 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     Returns (its variables, the archive, the backups to restore, the recovery target for the server).
     """
     refusal: Impossible | None = None
-    for candidate in (*_directories(variables, range(int(connection.major()), OLDEST - 1, -1)), variables):
+    for candidate in (*versions.directories(variables, range(int(connection.major()), OLDEST - 1, -1)), variables):
         archive = open_archive(candidate)
         contents = read_contents(archive)
         answer = target_search.find(archive, contents, target)
@@ -173,11 +159,3 @@ def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, st
     assert refusal is not None
     nearest = f"; the nearest possible target is {refusal.nearest}" if refusal.nearest else ""
     raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")
-
-
-def _directories(variables: Mapping[str, str], majors: Sequence[int]) -> Iterator[Mapping[str, str]]:
-    """Yield the variables for the directory of each version. Yields nothing if the prefix names a version itself."""
-    for name, prefix in variables.items():
-        if name.startswith(("WALG_", "WALE_")) and name.endswith("_PREFIX") and prefix.rstrip("/").endswith("/wal"):
-            versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in majors)
-            yield from filter(wal_environment.has_directory, versions)

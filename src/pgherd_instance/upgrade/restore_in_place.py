@@ -25,6 +25,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
+from pgherd_instance.archive import versions
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data import disk_space, tablespaces
 from pgherd_instance.data.clone import RESTORE_COMMAND
@@ -89,12 +90,16 @@ def _find(place: Place, target_time: str) -> tuple[dict[str, str], Archive, tupl
     if section is None:
         raise InstanceError("this cluster has no archive")
     require_none_kept(place)
+    target = Target(time=datetime.fromisoformat(target_time))
     try:
         variables = dict(environment.read(Path(section["environment"])))
         archive = open_archive(variables)
-        answer = target_search.find(archive, read_contents(archive), Target(time=datetime.fromisoformat(target_time)))
+        answer = target_search.find(archive, read_contents(archive), target)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
+    if newer := versions.newer_at(versions.without_version(variables), target):
+        fix = "restore into a new cluster"
+        raise InstanceError(f"at that time, the cluster ran PostgreSQL {newer}, which was rolled back. To fix: {fix}")
     if isinstance(answer, Impossible):
         nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
         raise InstanceError(f"{answer.reason}{nearest}")
