@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import AsyncIterator
 
@@ -41,6 +42,23 @@ async def test_responses_of_another_cluster_are_ignored(theirs: Group) -> None:
         found = await ask_members(http, pods, "", "ours")
         assert found == Unknown(f"Patroni at {HERE} belongs to cluster theirs")
         assert isinstance(await ask_members(http, pods, "", "theirs"), PatroniCluster)
+
+
+async def test_the_holder_of_the_lock_is_asked_first() -> None:
+    """A member that is asked for ``/cluster`` while it loses an election can overwrite the winner's lock."""
+    addresses = {f"ours-{number}": f"{HERE.removesuffix('77')}8{number}" for number in range(3)}
+    bodies = (
+        {"metadata": {"name": name}, "status": {"phase": "Running", "podIP": ip}} for name, ip in addresses.items()
+    )
+    pods = [decoding.decode(Pod, json.dumps(body).encode()) for body in bodies]
+    async with aiohttp.ClientSession() as http:
+        unanswered = await ask_members(http, pods, "ours-2", "ours")
+    assert isinstance(unanswered, Unknown)
+    assert sorted(addresses, key=lambda name: unanswered.reason.index(addresses[name])) == [
+        "ours-2",
+        "ours-0",
+        "ours-1",
+    ]
 
 
 async def test_nothing_is_done_to_another_cluster(theirs: Group) -> None:

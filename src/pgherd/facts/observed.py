@@ -90,10 +90,16 @@ class Observed:
         return self.children.get(kind, {}).get(f"{namespace}/{name}" if elsewhere else name)
 
     @property
+    def held_locks(self) -> Mapping[str, View]:
+        """Patroni's leader locks that name a member, even expired ones, by kind."""
+        names = {"ConfigMap": f"{self.key.name}-leader", "Endpoints": self.key.name}
+        locks = {kind: self.child(kind, name) for kind, name in names.items()}
+        return {kind: lock for kind, lock in locks.items() if lock and lock.metadata.annotations.get("leader")}
+
+    @property
     def lock_holder(self) -> str:
-        """The member that Patroni's leader lock names, even if the lock has expired; empty if there is none."""
-        locks = (self.child("ConfigMap", f"{self.key.name}-leader"), self.child("Endpoints", self.key.name))
-        return next(filter(None, (lock.metadata.annotations.get("leader") for lock in locks if lock is not None)), "")
+        """The member that Patroni's leader lock names; empty if there is none."""
+        return next((lock.metadata.annotations["leader"] for lock in self.held_locks.values()), "")
 
     def unread_because(self, kind: str, namespace: str, name: str) -> str:
         """Return the reason why this object could not be read, or an empty string."""

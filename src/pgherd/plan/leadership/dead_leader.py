@@ -34,20 +34,17 @@ def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast
 
     ``shut_down`` names the nodes that are known to be off. ``fast`` accepts the loss of rows.
     """
-    name = observed.key.name
-    for kind, lock_name in (("ConfigMap", f"{name}-leader"), ("Endpoints", name)):
-        lock = observed.child(kind, lock_name)
-        holder = lock.metadata.annotations.get("leader") if lock is not None else None
-        if lock is None or not holder or not (proof := _proof_of_death(observed, holder, lock, shut_down)):
-            continue
-        if not _may_move(observed, holder, kind, fast=fast):
+    for kind, lock in observed.held_locks.items():
+        holder = lock.metadata.annotations["leader"]
+        proof = _proof_of_death(observed, holder, lock, shut_down)
+        if not proof or not _may_move(observed, holder, kind, fast=fast):
             continue
         freed: dict[str, object] = {"metadata": {"annotations": {"leader": None}}}
         yield PatchObject(
             reason=f"{proof}, so failover need not wait for its lock to expire",
             kind=kind,
             namespace=observed.key.namespace,
-            name=lock_name,
+            name=lock.metadata.name,
             patch=freed if kind == "ConfigMap" else {**freed, "subsets": []},
             what=f"release the leader lock of {holder}",
             resource_version=lock.metadata.resource_version,
