@@ -10,6 +10,7 @@ import argparse
 import contextlib
 import itertools
 import re
+import subprocess
 import sys
 from collections.abc import Sequence
 from functools import partial
@@ -22,19 +23,30 @@ from random_user.catalog import OPERATIONS
 from random_user.trial import Trial, shortest
 
 NEXT = re.compile(r"(?<=Next seed of the random user: )\d+")
-ROW = re.compile(r"^\| (\d+) \| (\d+) \| (\d+) \| (\d+) \| (\d+) \|$", re.MULTILINE)
+ROW = re.compile(r"^\| (\d+) \| (\d+) \| (\d+) \| (\d+) \| (\d+) \| `(\w+)` \|$", re.MULTILINE)
+UNCOMMITTED = "uncommitted"
+
+
+def source_tree() -> str:
+    """Return Git's ID of ``src``. It stays the same while only tests and docs change."""
+    git = partial(subprocess.check_output, cwd=Path(__file__).parents[2], text=True)
+    is_changed = git(["git", "status", "--porcelain", "src"])
+    return UNCOMMITTED if is_changed else git(["git", "rev-parse", "HEAD:src"])[:8]
 
 
 def take_seed() -> int:
     return int(NEXT.findall(change(partial(NEXT.sub, lambda seed: str(int(seed[0]) + 1))))[0])
 
 
-def with_result(trial: Trial, page: str) -> str:
-    """Add a trial to the table. A failure resets the number of seeds that passed in a row."""
-    ((seeds, steps, rows, failed, in_a_row),) = (map(int, row) for row in ROW.findall(page))
+def with_result(trial: Trial, source: str, page: str) -> str:
+    """Add a trial to the table. A failure or other code resets the number of seeds that passed in a row."""
+    ((*numbers, previous),) = ROW.findall(page)
+    seeds, steps, rows, failed, in_a_row = map(int, numbers)
+    if source != previous or source == UNCOMMITTED:
+        in_a_row = 0
     totals = (seeds + 1, steps + len(trial.steps), rows + trial.rows)
     outcome = (failed + 1, 0) if trial.failure else (failed, in_a_row + 1)
-    return ROW.sub(f"| {' | '.join(map(str, totals + outcome))} |", page)
+    return ROW.sub(f"| {' | '.join(map(str, totals + outcome))} | `{source}` |", page)
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
@@ -63,8 +75,9 @@ def main() -> int:
         parser.error("operations and --released need --seed")
     failed = False
     for _ in itertools.islice(itertools.count(), options.count):
+        source = source_tree()
         trial = run(take_seed(), None, options)
-        change(partial(with_result, trial))
+        change(partial(with_result, trial, source))
         failed |= bool(trial.failure)
     return failed
 
