@@ -51,6 +51,7 @@ if [ "$architecture" != "$native" ]; then
         fail "$emulator is not registered. To fix: apt-get install qemu-user-static. Without systemd, then run:" \
             "mount -t binfmt_misc none /proc/sys/fs/binfmt_misc; /usr/lib/systemd/systemd-binfmt"
     # QEMU's default ARM processor authenticates pointers, which makes Debian's programs eight times slower.
+    # The Containerfiles take the variable as an argument, so that it does not stay in the image.
     [ "$architecture" != arm64 ] || export QEMU_CPU=cortex-a72
     foreign=-$architecture base=localhost/debian:trixie-$architecture
 fi
@@ -79,7 +80,7 @@ if [ "$tool" = buildah ] && ! buildah inspect --type image "$base" >/dev/null 2>
         --customize-hook='truncate --size 0 "$1/etc/hostname" "$1/etc/resolv.conf"' trixie build/images/base.tar
     made=$(buildah from scratch)
     buildah add --quiet "$made" build/images/base.tar / >/dev/null
-    buildah config --arch "$architecture" --cmd bash ${QEMU_CPU:+--env "QEMU_CPU=$QEMU_CPU"} "$made"
+    buildah config --arch "$architecture" --cmd bash "$made"
     buildah commit --quiet --timestamp "$epoch" --rm "$made" "$base" >/dev/null
     rm build/images/base.tar
 fi
@@ -97,7 +98,8 @@ for name in "$@"; do
     set -- --build-arg "VERSION=$version" --build-arg "REVISION=$revision" -f "images/$name/Containerfile" -t "$tag"
     # Scripts of users know the image by this name.
     set -- "$@" -t "docker.io/pgherd/$name:$version$suffix"
-    [ -z "$foreign" ] || set -- --arch "$architecture" --from "$base" --pull-never --unsetenv QEMU_CPU "$@"
+    [ -z "$foreign" ] || set -- --arch "$architecture" --from "$base" --pull-never "$@"
+    [ -z "${QEMU_CPU:-}" ] || set -- --build-arg "QEMU_CPU=$QEMU_CPU" "$@"
     [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
     [ -z "${NO_CACHE:-}" ] || set -- --no-cache "$@"
     [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || set -- --build-arg "PREVIEWS=$PREVIEWS" "$@"
