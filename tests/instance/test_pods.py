@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
 import signal
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -226,11 +228,21 @@ def test_nothing_is_left_when_a_process_is_killed(pods: Pods, victim: str) -> No
         wait("the end of all", lambda: reap(family) and not pod.processes(), pod, lives=False)
     assert not (pod.data / "postmaster.pid").exists() or victim == "patroni"
 
-    pod.start()
-    wait("a primary again", pod.is_primary, pod)
+    with reused_pid(pod, pod.data / "postmaster.pid"), reused_pid(pod, pod.root / "run/postgresql/.s.PGSQL.5432.lock"):
+        pod.start()
+        wait("a primary again", pod.is_primary, pod)
     pod.signal(signal.SIGINT)
     assert pod.ended() == 0
     assert pod.processes() == set()
+
+
+@contextlib.contextmanager
+def reused_pid(pod: Pod, lock_file: Path) -> Iterator[None]:
+    """Leave a lock file of a killed server whose PID is now another process's, as is likely in a new container."""
+    with subprocess.Popen([*pod.sandbox.become, "/bin/cat"], stdin=subprocess.PIPE) as other:
+        lock_file.write_text(f"{other.pid}\n{pod.data}\n1700000000\n5432\n")
+        pod.sandbox.own(lock_file)
+        yield
 
 
 def patroni_process(pod: Pod) -> int:

@@ -19,6 +19,7 @@ from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.extensions import combine
 from pgherd_instance.main import certificates, layout, pause, reexec, user, volume_lock
+from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade import journal
 from pgherd_instance.upgrade.journal import UNFINISHED
 from pgherd_instance.upgrade.place import Place, kept, remove_new
@@ -71,6 +72,7 @@ def main(_: Sequence[str]) -> int:
     volume_lock.hold(parse(os.environ).paths.data)
     combine.provide(os.environ, parse(os.environ).paths)
     environment, observed = prepare()
+    postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     if settle(environment):
         observed = machine.observe(environment, encoding.candidates(environment))
     asked = ask_the_cluster(environment, observed)

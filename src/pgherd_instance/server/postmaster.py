@@ -31,6 +31,19 @@ def find(data: Path) -> int | None:
         return None
 
 
+def remove_stale_locks(data: Path, sockets: Path) -> None:
+    """Remove the lock files of servers that died with an earlier container. Call it while holding the volume's lock.
+
+    A new container reuses PIDs. If a lock file names one of its processes or threads, PostgreSQL never starts.
+    Upgrades and restores run servers in the directories next to ``data``.
+    """
+    files = list(data.parent.glob("*/postmaster.pid"))
+    if not any(find(file.parent) for file in files):
+        for file in (*files, *sockets.glob(".s.PGSQL.*.lock")):
+            with contextlib.suppress(OSError):
+                file.unlink()
+
+
 def stop(data: Path, *, gently: bool = False) -> bool:
     """Stop the postmaster. Return True if it was running.
 
