@@ -13,6 +13,7 @@ from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.source import Timeline
+from pgherd.plan.operations.cluster_role import demote
 from pgherd.plan.planner import plan_cluster
 from plan.worlds import LEADER, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
 
@@ -94,8 +95,10 @@ def test_another_source_reaches_a_running_standby() -> None:
     ]
 
 
-def forced_demotion(members: list[One], source: SourceServer | Unknown, **around: Any) -> list[str]:
-    cluster = make_cluster(members, spec=STANDBY, was={}, extra=[operation("Demote")], **around)
+def forced_demotion(
+    members: list[One], source: SourceServer | Unknown, status: dict[str, Any] | None = None, **around: Any
+) -> list[str]:
+    cluster = make_cluster(members, spec=STANDBY, was={}, extra=[operation("Demote", status=status)], **around)
     return lines(plan_cluster(replace(cluster, observed=replace(cluster.observed, source=source))), "operations")
 
 
@@ -111,6 +114,19 @@ def test_a_forced_demotion_succeeds_only_once_the_cluster_replicates() -> None:
     rewinding = STANDBY_LEADER.but(state="running")
     assert "is not replicating from its source yet" in forced_demotion([rewinding], NOT_ASKED, dynamic=FOLLOWS)[0]
     assert "Succeeded" in forced_demotion([STANDBY_LEADER], NOT_ASKED, dynamic=FOLLOWS)[0]
+
+
+@pytest.mark.parametrize(
+    ("source", "timeline", "outcome"),
+    [(PRIMARY, 1, "is not replicating"), (PRIMARY, 2, "Succeeded"), (FOLLOWER, 1, "Succeeded")],
+)
+def test_a_forced_demotion_waits_for_the_rewind(source: SourceServer, timeline: int, outcome: str) -> None:
+    """PostgreSQL reports `streaming` while it asks for WAL, even if the source then refuses."""
+    cluster = make_cluster([LEADER], spec=STANDBY, was={}, extra=[operation("Demote")])
+    (request,) = cluster.observed.operations
+    (begun,) = demote(replace(cluster, observed=replace(cluster.observed, source=source)), request).steps
+    status = {"phase": "Running", "steps": [{"name": begun.name, "before": begun.before}]}
+    assert outcome in forced_demotion([STANDBY_LEADER.but(timeline=timeline)], NOT_ASKED, status, dynamic=FOLLOWS)[0]
 
 
 @pytest.mark.parametrize(

@@ -7,14 +7,17 @@ two clusters diverge, or that the old primary's unreplicated writes are lost.
 from __future__ import annotations
 
 from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.cluster_role import RoleChange, cannot_follow, change_step, role_change
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 
 NAME = "change the role"
+DIVERGED = "diverged timeline"
 
 
 def promote(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -38,7 +41,7 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
     follows = bool(patroni.dynamic.get(SECTION))
     if follows == (desired is MemberRole.STANDBY_LEADER):
         if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is desired:
-            if follows and patroni.dynamic[SECTION].get("host") and not (leader.status and leader.status.streams):
+            if follows and patroni.dynamic[SECTION].get("host") and not _replicates(leader, operation):
                 return running(f"{leader.name} is not replicating from its source yet")
             return succeeded(f"{leader.name} {'follows its source' if follows else 'accepts writes'}")
         return running("Patroni changes the role of the cluster")
@@ -46,6 +49,26 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
     change = role_change(cluster.observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
     if not change.promotes and (obstacle := cannot_follow(cluster, change)):
         return failed(obstacle)
-    step = None if operation.step(NAME) else OperationStep(name=NAME)
+    step = None if operation.step(NAME) else OperationStep(name=NAME, before=_diverged(cluster, change))
     reason = f"requested by PostgresOperation {operation.metadata.name}"
     return running("Patroni is told to change the role of the cluster", step, change_step(cluster, change, reason))
+
+
+def _diverged(cluster: Cluster, change: RoleChange) -> dict[str, str]:
+    """Record the timeline that a demoted cluster must leave, because its source has been promoted from it."""
+    source, leader = cluster.observed.source, cluster.observed.leader
+    timeline = leader.member.timeline if leader is not None and leader.member is not None else None
+    has_diverged = not change.promotes and isinstance(source, SourceServer) and source.accepts_writes
+    return {DIVERGED: str(timeline)} if has_diverged and isinstance(timeline, int) else {}
+
+
+def _replicates(leader: Instance, operation: PostgresOperation) -> bool:
+    """True if the leader receives its source's WAL, and has discarded its own writes.
+
+    PostgreSQL also reports ``streaming`` for a moment at each attempt that the source refuses.
+    """
+    if leader.status is None or leader.member is None or not leader.status.streams:
+        return False
+    step, timeline = operation.step(NAME), leader.member.timeline
+    diverged = step.before.get(DIVERGED) if step is not None else None
+    return diverged is None or (isinstance(timeline, int) and timeline > int(diverged))
