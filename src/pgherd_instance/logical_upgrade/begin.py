@@ -33,7 +33,9 @@ def upgrade(place: Place, store: Store, request: Journal, options: argparse.Name
     if tablespaces.exist(place.data):
         # The copy would share the tablespace directories, and removing it would remove the primary's files.
         raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
-    require_none_kept(place)
+    if not options.check:
+        # The operator deletes the data from before the last upgrade once the check has passed.
+        require_none_kept(place)
     checks.check(place, store, request, only=True)
     remove(place.new)
     if options.check:

@@ -1,6 +1,7 @@
 """Finds objects that logical replication would lose or break, each with a fix.
 
-These checks add to those of every upgrade (:mod:`pgherd_instance.upgrade.obstacles`).
+These checks add to those of every upgrade (:mod:`pgherd_instance.upgrade.obstacles`). They skip the objects of the last
+logical upgrade, which are dropped before the next one begins.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ ORDER BY 1, 2
 UNLOGGED = """
 SELECT n.nspname, c.relname
 FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
-WHERE c.relkind = 'r' AND c.relpersistence = 'u' ORDER BY 1, 2
+WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND n.nspname <> %s ORDER BY 1, 2
 """
 LARGE_OBJECTS = "SELECT count(*) FROM pg_catalog.pg_largeobject_metadata"
 ALWAYS = """
@@ -95,7 +96,7 @@ def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
             f"the table {schema}.{table} of database {database} has no primary key",
             "add a primary key" if incomparable else f"{in_database(database, full)}, or add a primary key",
         )
-    for schema, table in server.execute(UNLOGGED).fetchall():
+    for schema, table in server.execute(UNLOGGED, (NAME,)).fetchall():
         logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
         yield Obstacle(
             f"the unlogged table {schema}.{table} of database {database} would be empty",

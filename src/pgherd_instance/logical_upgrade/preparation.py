@@ -236,7 +236,13 @@ def clean_up(_: Sequence[str]) -> int:
     """Remove the publications, slots and copy of an abandoned upgrade. Return the exit status."""
     place = Place.configured(connection.patroni())
     with lock.held(place.directory) as acquired:
-        if acquired and not (place.directory / FOLLOWS).exists():
-            postmaster.stop(place.new)
-            forget(place, Source.here(""))
+        if acquired:
+            forget_abandoned(place)
     return 0
+
+
+def forget_abandoned(place: Place) -> None:
+    """Remove what a logical upgrade has left, unless the previous version still replicates. Needs the lock."""
+    if (place.directory / PUBLISHED).exists() and not (place.directory / FOLLOWS).exists():
+        postmaster.stop(place.new)
+        forget(place, Source.here(""))

@@ -20,12 +20,12 @@ import psycopg
 
 from pgarchive.progress import listening
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.logical_upgrade import begin, replica_copies, rollback
+from pgherd_instance.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.server import connection
 from pgherd_instance.upgrade import checks, journal, lock, own_extensions, restore_in_place, without_server
 from pgherd_instance.upgrade.follow import report_kept_data
 from pgherd_instance.upgrade.journal import Journal, Phase
-from pgherd_instance.upgrade.place import Place, kept, major_of, remove
+from pgherd_instance.upgrade.place import Place, kept, major_of, remove, require_none_kept
 from pgherd_instance.upgrade.stop import stop_the_server
 from pgherd_instance.upgrade.store import Store
 
@@ -118,6 +118,10 @@ def _request(place: Place, options: argparse.Namespace) -> tuple[Journal, Strate
 
 
 def _in_place(place: Place, store: Store, request: Journal, options: argparse.Namespace) -> None:
+    # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
+    if not options.check and rollback.read(place) is not None:
+        require_none_kept(place)
+    preparation.forget_abandoned(place)
     checks.check(place, store, request, only=options.check)
     keeper, reason = ("", "rollback is disabled") if options.no_way_back else checks.keeper(place, store)
     if options.check:

@@ -16,12 +16,13 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.upgrade import lock
 from pgherd_instance.upgrade.obstacles import Obstacle, in_database
 
 CARRIED_OVER_FROM = 17
 SLOTS = """
 SELECT slot_name, database, active, coalesce(wal_status = 'lost', false) FROM pg_catalog.pg_replication_slots
-WHERE slot_type = 'logical' AND NOT temporary ORDER BY slot_name
+WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slot_name, %s) ORDER BY slot_name
 """
 COPY = "SELECT pg_catalog.pg_copy_logical_replication_slot(%s, 'pgherd_upgrade', true, 'test_decoding')"
 UNREAD = """
@@ -63,9 +64,10 @@ def skip_empty_transactions(conninfo: str, source: str) -> None:
 
 
 def _slots(conninfo: str) -> list[tuple[str, str, bool, bool]]:
-    """Return (name, database, is active, is invalidated) for each logical slot."""
+    """Return (name, database, is active, is invalidated) for each logical slot, except those of a logical upgrade."""
     with psycopg.connect(conninfo, autocommit=True) as server:
-        return [(str(row[0]), str(row[1]), bool(row[2]), bool(row[3])) for row in server.execute(SLOTS).fetchall()]
+        rows = server.execute(SLOTS, (lock.SLOTS,)).fetchall()
+    return [(str(row[0]), str(row[1]), bool(row[2]), bool(row[3])) for row in rows]
 
 
 def _skip_empty_transactions(conninfo: str, slot: str) -> bool:
