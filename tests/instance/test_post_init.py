@@ -67,6 +67,16 @@ def test_admin_is_reset_to_its_allowed_privileges(server: Server) -> None:
     assert rows(server, rights) == [(False, False, False, True)]
 
 
+def test_only_the_subscription_of_a_rolled_back_upgrade_is_dropped(server: Server) -> None:
+    rows(server, "CREATE DATABASE rolled_back")
+    for name in ("pgherd_upgrade", "theirs"):
+        create = f"CREATE SUBSCRIPTION {name} CONNECTION 'port=1' PUBLICATION {name} WITH (connect = false)"
+        rows(server, create, "rolled_back")
+    rows(server, "ALTER SUBSCRIPTION pgherd_upgrade ENABLE", "rolled_back")
+    post_init.run(PEOPLE, conninfo(server))
+    assert rows(server, "SELECT subname FROM pg_subscription") == [("theirs",)]
+
+
 def test_the_owner_of_a_database_does_not_become_a_superuser(server: Server) -> None:
     """A user who creates the schema first could own a function that ours call as superuser."""
     post_init.run(PEOPLE, conninfo(server))

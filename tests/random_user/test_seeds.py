@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
         (29, "hibernate restore wake"),
         pytest.param(20, "add-standby promote-and-demote switch-clusters refused-demotion", marks=pytest.mark.long),
         pytest.param(2, "upgrade back-and-upgrade-again", marks=pytest.mark.long),
-        pytest.param(14, "upgrade-logically switchover back", marks=pytest.mark.long),
+        pytest.param(14, "upgrade-logically switchover back confirm upgrade-logically", marks=pytest.mark.long),
         pytest.param(2, "upgrade backup back restore-earlier hibernate restore-earlier", marks=pytest.mark.long),
         pytest.param(14, "upgrade-logically upgrade-logically back", marks=pytest.mark.long),
         pytest.param(14, "upgrade-logically upgrade back", marks=pytest.mark.long),

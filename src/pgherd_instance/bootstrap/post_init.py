@@ -17,7 +17,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.logical_upgrade import publisher
+from pgherd_instance.logical_upgrade import publisher, subscriber
 from pgherd_instance.main import backup_timer
 
 logger = logging.getLogger(__name__)
@@ -104,6 +104,7 @@ def _cluster_wide(server: Connection, human_role: str) -> None:
 
 def _in_database(server: Connection, human_role: str) -> None:
     publisher.forget_abandoned(server)
+    subscriber.forget(server)
     for extension in UPDATED_ONLY:
         _update(server, extension)
     is_ours = _owns_its_schemas(server)

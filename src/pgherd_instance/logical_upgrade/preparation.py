@@ -66,6 +66,7 @@ def prepare(place: Place, source: Source, target: str, say: Say, may_end: Callab
     :raises InstanceError: the preparation failed and was removed from the primary.
     """
     forget(place, source)
+    subscriber.end(source.conninfo)
     (place.directory / PUBLISHED).touch()
     try:
         with disk_space_guard(place):

@@ -123,8 +123,18 @@ def end(conninfo: str) -> None:
     """Drop the subscriptions, but not their slots."""
     for database in publisher.databases(conninfo):
         with connected(conninfo, database) as server:
-            for statement in END:
-                server.execute(sql.SQL(statement).format(name=sql.Identifier(NAME)))
+            forget(server)
+
+
+def forget(server: publisher.Server) -> None:
+    """Drop the subscription of this database, if it has one.
+
+    A rollback after replication has ended brings back data that still has it. In a primary, it would connect to its own
+    server and take changes from the slot of the next upgrade.
+    """
+    if server.execute(ORIGIN, (NAME,)).fetchone() is not None:
+        for statement in END:
+            server.execute(sql.SQL(statement).format(name=sql.Identifier(NAME)))
 
 
 def take_sequences(conninfo: str, source: str, *, only_shared: bool = False) -> None:
