@@ -1,4 +1,4 @@
-"""Lets a bootstrap complete even if the pod or the API server fails in between.
+"""Lets a bootstrap complete even if the pod is slow, or if it or the API server fails in between.
 
 **The API server is unreachable.** Patroni 4.1 demotes a primary that cannot reach the DCS, even a new database that is
 not the leader yet. It restarts as a replica without an upstream and waits forever (``Ha.post_bootstrap``: "waiting for
@@ -10,7 +10,10 @@ result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, a
 (:mod:`pgherd_instance.data.new_data`). It never releases another member's key: a second bootstrap would replace a
 cluster that already has clients with an empty one.
 
-Tests cover both cases with a real Patroni, and can show when this patch is no longer needed.
+**The pod is slow.** Patroni creates its roles in a session with a statement timeout of two seconds. If that expires, it
+discards the data, which for a clone may have taken hours to restore. It also logs the password.
+
+Tests cover these cases with a real Patroni, and can show when this patch is no longer needed.
 """
 
 from __future__ import annotations
@@ -22,11 +25,16 @@ from pathlib import Path
 from typing import Any
 
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
+import psycopg
+from patroni.exceptions import PostgresException
 from patroni.ha import Ha
 from patroni.postgresql import Postgresql
+from patroni.postgresql.bootstrap import Bootstrap
 
 from pgherd_instance.data import new_data
 from pgherd_instance.main import backup_timer
+
+_create_role = Bootstrap.create_or_update_role
 
 
 def install() -> None:
@@ -59,12 +67,27 @@ def install() -> None:
     Ha.bootstrap = bootstrap_again
     Ha.cancel_initialization = give_up
     Postgresql.initdb = initdb
+    Bootstrap.create_or_update_role = create_role
 
 
 def is_bootstrapped_elsewhere(ha: Any) -> bool:
     """Return True if another member may be bootstrapping. Waiting members report ``stopped``, new pods nothing."""
     others = (member for member in ha.cluster.members if member.name != ha.state_handler.name)
     return any(member.data.get("state") not in (None, "stopped") for member in others)
+
+
+def create_role(self: Any, name: str, password: str | None, options: list[str]) -> None:
+    """Create or update a role as Patroni does, but without a timeout.
+
+    The context of an error would quote the password, so neither the server nor Patroni may log it.
+    """
+    self._postgresql.query("SET statement_timeout = 0; SET log_min_messages = 'log'")
+    try:
+        _create_role(self, name, password, options)
+    except psycopg.Error as error:
+        raise PostgresException(f"cannot create the role {name}: {error.diag.message_primary}") from None
+    finally:
+        self._postgresql.query("RESET statement_timeout; RESET log_min_messages")
 
 
 def initdb(self: Any, *options: str, **others: Any) -> bool:
