@@ -82,6 +82,7 @@ def back(team: Team) -> None:
         wait_until_healthy(team.cluster)
         before_rollback = timestamp(team.history[-1].time)
         refused(team, "restore", team.name, "--in-place", "--at", before_rollback, fix="without --in-place")
+        _restore_to_new_cluster(team, team.history[-1])
 
 
 @operation(with_previous_data, weight=5)
@@ -154,6 +155,12 @@ def restore(team: Team) -> None:
 def restore_earlier(team: Team) -> None:
     targets = _targets(team)
     _restore_to_new_cluster(team, targets[(len(targets) - 1) // 2])
+
+
+@operation(weight=0)
+def restore_first(team: Team) -> None:
+    """Only for scripts, which know that the time is still archived. It may be in the archive of an older version."""
+    _restore_to_new_cluster(team, team.history[0])
 
 
 @operation(running)

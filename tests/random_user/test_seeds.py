@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
         pytest.param(2, "upgrade backup back restore-earlier hibernate restore-earlier", marks=pytest.mark.long),
         pytest.param(14, "upgrade-logically upgrade-logically back", marks=pytest.mark.long),
         pytest.param(14, "upgrade-logically upgrade back", marks=pytest.mark.long),
+        pytest.param(17, "upgrade-logically restore-first back", marks=pytest.mark.long),
         pytest.param(12, "switchover hibernate wake", marks=pytest.mark.long),
         pytest.param(23, "upgrade scale-down scale-up back", marks=pytest.mark.long),
     ],

@@ -17,10 +17,8 @@ from pgherd.cli.polling import report_until
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object
 from pgherd.client.queries import rows
-from pgherd.client.recovery.archive import archive_at
 from pgherd.client.recovery.expiry import clone_time, describe_clone
-from pgherd.client.recovery.newest_wal import restorable_with
-from pgherd.client.recovery.restore import require, with_archived_version
+from pgherd.client.recovery.restore import archive_to_restore, with_archived_version
 from pgherd.client.recovery.temporary_clone import (
     DEFAULT_TTL,
     READ_ONLY,
@@ -63,8 +61,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
             return
         timestamp = read_time(options.at)
         source = await find(session, name)
-        require(timestamp, await restorable_with(session, name, timestamp))
-        content = await archive_at(session, name, timestamp)
+        content = await archive_to_restore(session, name, timestamp)
         manifest = clone_manifest(with_archived_version(source, content), timestamp, new, until)
         _preview(manifest, restore_cost(content, timestamp))
         if options.dry_run:

@@ -16,9 +16,12 @@ from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.objects import Object
-from pgherd.client.recovery.archive import archive_at
-from pgherd.client.recovery.newest_wal import restorable_with
-from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, without_blamed
+from pgherd.client.recovery.restore import (
+    archive_to_restore,
+    restore_manifest,
+    with_archived_version,
+    without_blamed,
+)
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
@@ -54,8 +57,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     timestamp = read_time(options.at)
     async with invocation.session() as session:
         source = await find(session, name)
-        require(timestamp, await restorable_with(session, name, timestamp))
-        content = await archive_at(session, name, timestamp)
+        content = await archive_to_restore(session, name, timestamp)
         usable, _ = await startable(session, source)
         manifest = restore_manifest(
             with_archived_version(usable, content), timestamp, options.name or name_of_copy(name, "-then")

@@ -30,8 +30,8 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
     timestamp = read_time(at)
     async with invocation.session() as session:
         source = await find(session, name)
-        require(timestamp, await restorable_with(session, name, timestamp))
         await _require_current_version(session, name, timestamp)
+        require(timestamp, await restorable_with(session, name, timestamp))
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}
         check = requests.operation_manifest(session, name, "Restore", {**arguments, "check": "true"})
         await follow(session, await requests.request(session, name, check))
@@ -71,8 +71,8 @@ async def _has_primary(session: Session, name: str) -> bool:
 
 
 async def _require_current_version(session: Session, name: str, timestamp: datetime) -> None:
-    """Raise PgherdError for a time between an upgrade and its rollback, whose writes the current archive lacks."""
+    """Raise PgherdError for a time before an upgrade or before a rollback, which the current archive lacks."""
     then, now = await archive_at(session, name, timestamp), await archive_content(session, name)
-    if then.major > now.major:
+    if then.major != now.major and now.major:
         fix = "restore it to a new cluster, without --in-place"
-        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, which was rolled back. To fix: {fix}")
+        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, not {now.major}. To fix: {fix}")

@@ -12,7 +12,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pgherd.client.objects import Object
-from pgherd.client.recovery.archive import ArchiveContent, Window
+from pgherd.client.recovery.archive import ArchiveContent, Window, archive_at
+from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.session import Session
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
@@ -82,6 +84,15 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
     The members of a running cluster have the WAL that is not archived yet (:mod:`pgherd.client.recovery.newest_wal`).
     """
     return (*windows[:-1], replace(windows[-1], end=max(windows[-1].end, now))) if windows else ()
+
+
+async def archive_to_restore(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
+    """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does."""
+    windows = await restorable_with(session, name, timestamp)
+    content = await archive_at(session, name, timestamp)
+    if not content.covers(timestamp):
+        require(timestamp, windows)
+    return content
 
 
 def require(timestamp: datetime, windows: Sequence[Window]) -> None:

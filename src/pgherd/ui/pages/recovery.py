@@ -9,9 +9,14 @@ from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
-from pgherd.client.recovery.archive import ArchiveContent, Window, archive_at
-from pgherd.client.recovery.newest_wal import restorable_with
-from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, with_newest
+from pgherd.client.recovery.archive import ArchiveContent, Window
+from pgherd.client.recovery.restore import (
+    archive_to_restore,
+    require,
+    restore_manifest,
+    with_archived_version,
+    with_newest,
+)
 from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -94,8 +99,7 @@ async def restore(request: PageRequest) -> Page:
     """Show the plan for a new cluster or a temporary clone at the selected time."""
     form = await request.http.form()
     target_time, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
-    require(target_time, await restorable_with(request.session, request.key.name, target_time))
-    content = await archive_at(request.session, request.key.name, target_time)
+    content = await archive_to_restore(request.session, request.key.name, target_time)
     resource = with_archived_version(await find(request.session, request.key.name), content)
     usual = name_of_copy(request.key.name, "-then")
     if "look" in form:
