@@ -99,7 +99,7 @@ for name in "$@"; do
     # Scripts of users know the image by this name.
     set -- "$@" -t "docker.io/pgherd/$name:$version$suffix"
     [ -z "$foreign" ] || set -- --arch "$architecture" --from "$base" --pull-never "$@"
-    [ -z "${QEMU_CPU:-}" ] || set -- --build-arg "QEMU_CPU=$QEMU_CPU" "$@"
+    set -- --build-arg "QEMU_CPU=${QEMU_CPU:-max}" "$@"
     [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
     [ -z "${NO_CACHE:-}" ] || set -- --no-cache "$@"
     [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || set -- --build-arg "PREVIEWS=$PREVIEWS" "$@"
