@@ -222,7 +222,7 @@ def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda
     """Wait until the subscriber's lag is small. If its ``conninfo`` is given, also check it for errors."""
     while True:
         if conninfo:
-            subscriber.check(conninfo)
+            subscriber.check(conninfo, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
             subscriber.require_databases(conninfo, source.conninfo)
         behind, connected_all = publisher.behind(source.conninfo)
         if connected_all and behind <= MAX_LAG:

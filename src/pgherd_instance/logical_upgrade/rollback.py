@@ -110,7 +110,7 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         while True:
             if changes := publisher.changes(primary):
                 return changes[0]
-            subscriber.check(previous)
+            subscriber.check(previous, "the pod's log")
             subscriber.require_databases(previous, primary)
             publisher.require_no_large_objects(primary)
             if other := _other_leader(store):

@@ -111,12 +111,12 @@ def require_databases(conninfo: str, source: str) -> None:
         raise InstanceError(f"database {names} was created during the upgrade and is not replicated")
 
 
-def check(conninfo: str) -> None:
-    """Raise InstanceError if a change could not be applied."""
+def check(conninfo: str, log: str) -> None:
+    """Raise InstanceError if a change could not be applied. ``log`` says where this server's messages go."""
     with connected(conninfo, "postgres") as server:
         row = server.execute(DISABLED).fetchone()
     if row is None or row[0]:
-        raise InstanceError("the new server cannot apply a change; its log in the pod names the table")
+        raise InstanceError(f"a change cannot be applied to the other version; {log} has the table and the error")
 
 
 def end(conninfo: str) -> None:
