@@ -8,7 +8,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from pgherd.cli.backups import remarks
 from pgherd.client.queries import conninfo
-from pgherd.client.recovery.archive import ArchiveContent, as_windows
+from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
 from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, without_blamed
@@ -158,6 +158,16 @@ def test_a_clone_copies_required_settings_and_none_that_write_or_cost_money() ->
         "enableMasterLoadBalancer": False,
         "enableReplicaLoadBalancer": False,
     }
+
+
+def test_the_newer_version_has_the_time_between_an_upgrade_and_its_rollback() -> None:
+    def archive(major: int, start: int, end: int, *others: ArchiveContent) -> ArchiveContent:
+        window = Window(TARGET_TIME.replace(hour=start), TARGET_TIME.replace(hour=end))
+        return ArchiveContent([{"serverVersion": major * 10000}], [window], others=others)
+
+    current = archive(17, 3, 12, archive(18, 6, 9), archive(16, 1, 2))
+    majors = {hour: current.at(TARGET_TIME.replace(hour=hour)).major for hour in (0, 1, 4, 7, 11, 13)}
+    assert majors == {0: 17, 1: 16, 4: 17, 7: 18, 11: 17, 13: 17}
 
 
 def test_the_cost_of_a_temporary_clone_is_shown_first() -> None:

@@ -7,6 +7,8 @@ import logging
 import re
 import secrets
 import struct
+import subprocess
+import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -338,6 +340,20 @@ def test_restore_to_a_second_in_another_time_zone(visitor: Visitor, shop: Cluste
     expect(page.locator("#moment-utc")).to_contain_text(f"{chosen.astimezone(UTC):%H:%M:%S} UTC")
     rows = restored_rows(page, shop, "acid-shop-then")
     assert (rows[-1] < chosen, len(rows)) == (True, shop.ask("SELECT count(*) FROM sold") - 1)
+
+
+def test_restore_to_a_time_before_a_major_upgrade(visitor: Visitor, place: Platform) -> None:
+    old = Cluster(place.api, "acid-old").create(numberOfInstances=1, postgresql={"version": "17"})
+    eventually(lambda: old.condition("BackedUp").get("status") == "True", "there is a backup")
+    chosen = time_between_two_rows(old)
+    where = ["--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
+    subprocess.run([sys.executable, "-m", "pgherd.cli", *where, "upgrade", old.name, "--to", "18", "--yes"], check=True)
+    page = recovery_page(visitor, old, "UTC", chosen)
+    write(page, "Date and time in UTC", f"{chosen.astimezone(UTC):%Y-%m-%d %H:%M:%S}")
+    page.keyboard.press("Enter")
+    page.wait_for_url("**/recovery?at=*")
+    expect(page.get_by_role("heading", name="PostgreSQL 17, which the cluster no longer runs")).to_be_visible()
+    assert len(restored_rows(page, old, "acid-old-then")) == 1
 
 
 def clocks_set_back(folder: Path, zone: str, at: datetime) -> None:

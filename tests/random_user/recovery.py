@@ -23,6 +23,7 @@ from random_user.changes import set_parameter
 from random_user.checks import refused, wait_until_healthy
 from random_user.ledger import Snapshot
 from random_user.team import Team, timestamp
+from random_user.versions import CHECKOUT
 
 NEWEST_VERSION = 18
 SERVER_VERSION = "SELECT current_setting('server_version_num')::int / 10000"
@@ -39,9 +40,12 @@ def upgradable(team: Team) -> bool:
 
 
 def _upgrade(team: Team, version: int, *options: str) -> None:
+    previous = team.ask(SERVER_VERSION)
     with team.replacing_data(None):
         team.pgherd("upgrade", team.name, "--to", version, *options, "--yes")
     assert team.ask(SERVER_VERSION) == version
+    if team.source == CHECKOUT:
+        assert f"PostgreSQL {previous}: any point" in team.pgherd("backups", team.name), "the older archive is hidden"
 
 
 @operation(upgradable, weight=3)

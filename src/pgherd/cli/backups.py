@@ -11,7 +11,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, conditions_of
-from pgherd.client.recovery.archive import ArchiveContent, archive_content, archives_of_deleted
+from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content, archives_of_deleted
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -23,9 +23,13 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
         resource = await find(session, name)
         content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
     if form.for_programs:
-        output.data(_described(content), form)
+        others = [{"version": other.major, "restorable": _windows(other)} for other in content.others]
+        output.data({**_described(content), "otherVersions": others}, form)
         return
     _print(content, conditions_of(resource))
+    for other in content.others:
+        for window in other.windows or ():
+            output.say(f"PostgreSQL {other.major}: {_range(window)} can be restored to a new cluster")
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
 
 
@@ -48,7 +52,12 @@ async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
 
 
 def _described(content: ArchiveContent) -> Mapping[str, Any]:
-    windows = [
+    known = content.windows is not None  # scripts must not mistake unknown for empty
+    return {"uid": content.uid, "backups": content.backups, "restorable": _windows(content) if known else None}
+
+
+def _windows(content: ArchiveContent) -> Sequence[Mapping[str, str]]:
+    return [
         {
             "start": window.start.isoformat(),
             "end": window.end.isoformat(),
@@ -57,8 +66,6 @@ def _described(content: ArchiveContent) -> Mapping[str, Any]:
         }
         for window in content.windows or ()
     ]
-    known = content.windows is not None  # scripts must not mistake unknown for empty
-    return {"uid": content.uid, "backups": content.backups, "restorable": windows if known else None}
 
 
 def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
@@ -87,8 +94,7 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
         output.say("the recovery window is unknown: only pods with pgherd's image report it")
         return
     for window in content.windows:
-        start, end = (_minute(edge.astimezone(UTC).isoformat()) for edge in (window.start, window.end))
-        output.say(f"any point in time from {start} to {end} UTC can be restored")
+        output.say(f"{_range(window)} can be restored")
     problems = [conditions.get(kind, {}) for kind in ("Archiving", "BackedUp")]
     failed = [
         str(problem.get("message") or problem["reason"]) for problem in problems if problem.get("status") == "False"
@@ -99,9 +105,14 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
         lacking = (
             "the WAL that the backups need is not in the archive" if content.backups else "there is no base backup"
         )
-        output.say(f"nothing can be restored yet: {lacking}")
+        output.say(f"nothing {'of the current version ' if content.others else ''}can be restored yet: {lacking}")
     for message in [one for one in dict.fromkeys(failed) if not any(one != other and one in other for other in failed)]:
         output.say(message, style="red")
+
+
+def _range(window: Window) -> str:
+    start, end = (_minute(edge.astimezone(UTC).isoformat()) for edge in (window.start, window.end))
+    return f"any point in time from {start} to {end} UTC"
 
 
 def remarks(backups: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -10,7 +10,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, follow
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests
-from pgherd.client.recovery.archive import archive_at, archive_content
+from pgherd.client.recovery.archive import archive_content
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
@@ -72,7 +72,7 @@ async def _has_primary(session: Session, name: str) -> bool:
 
 async def _require_current_version(session: Session, name: str, timestamp: datetime) -> None:
     """Raise PgherdError for a time before an upgrade or before a rollback, which the current archive lacks."""
-    then, now = await archive_at(session, name, timestamp), await archive_content(session, name)
-    if then.major != now.major and now.major:
+    now = await archive_content(session, name)
+    if (then := now.at(timestamp)) is not now and now.major:
         fix = "restore it to a new cluster, without --in-place"
         raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, not {now.major}. To fix: {fix}")

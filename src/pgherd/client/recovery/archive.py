@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -43,12 +43,14 @@ class ArchiveContent:
     """Content of an archive.
 
     ``backups`` are sorted oldest first. WAL is missing between ``windows``, which are None if unknown. ``uid`` is the
-    value for ``spec.clone.uid``.
+    value for ``spec.clone.uid``. Each major version has its own archive; ``others`` are those that the cluster does
+    not write to now, newest data first.
     """
 
     backups: Sequence[Mapping[str, Any]]
     windows: Sequence[Window] | None
     uid: str = ""
+    others: Sequence[ArchiveContent] = ()
 
     @property
     def major(self) -> int:
@@ -58,39 +60,41 @@ class ArchiveContent:
     def covers(self, timestamp: datetime) -> bool:
         return any(window.start <= timestamp <= window.end for window in self.windows or ())
 
+    def at(self, timestamp: datetime) -> ArchiveContent:
+        """Return the archive with the data of that time, or this one if none has it.
+
+        After the rollback of an upgrade, two cover the time in between. The newer version's has the clients' writes.
+        """
+        covering = (content for content in (self, *self.others) if content.covers(timestamp))
+        return max(covering, key=lambda content: content.major, default=self)
+
 
 class NoProgram(PgherdError):
     """The pod's image does not include ``pgarchive``."""
 
 
 async def archive_content(session: Session, name: str) -> ArchiveContent:
-    """Read the cluster's archive. Raises PgherdError if it has none."""
+    """Read the cluster's archives. Raises PgherdError if it has none."""
     pod = await _reader(session, name)
     if not pod:
         archives = await read_archives(session, name)
-        return _content(archives[0]) if archives else ArchiveContent((), ())
+        return _with_others(_content(archives[0]), archives) if archives else ArchiveContent((), ())
     try:
-        backups, windows = await asyncio.gather(_ask(session, pod, "list"), _ask(session, pod, "window"))
+        backups, windows, archives = await asyncio.gather(
+            _ask(session, pod, "list"), _ask(session, pod, "window"), _of_all_versions(session, pod)
+        )
     except NoProgram as lacking:
         return ArchiveContent(await _ask_walg(session, pod, lacking), None)
-    return ArchiveContent(backups, as_windows(windows))
+    return _with_others(ArchiveContent(backups, as_windows(windows)), archives)
 
 
-async def archive_at(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
-    """Read the archive with the data of that time. Each major version has its own.
-
-    After the rollback of an upgrade, two cover the time in between. The clients' writes are in the newer version's.
-    """
-    covering = [
-        content for content in map(_content, await _of_all_versions(session, name)) if content.covers(timestamp)
-    ]
-    return max(covering, key=lambda content: content.major) if covering else await archive_content(session, name)
+def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> ArchiveContent:
+    others = (content for content in map(_content, archives) if content.windows and content.major != current.major)
+    return replace(current, others=tuple(others))
 
 
-async def _of_all_versions(session: Session, name: str) -> Sequence[Archive]:
+async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
     """Empty if the image cannot list them."""
-    if not (pod := await _reader(session, name)):
-        return await read_archives(session, name)
     command = Command([PROGRAM], CONTAINER, timeout=TIMEOUT, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pgherd.client.objects import Object
-from pgherd.client.recovery.archive import ArchiveContent, Window, archive_at
+from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
@@ -89,7 +89,7 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
 async def archive_to_restore(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
     """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does."""
     windows = await restorable_with(session, name, timestamp)
-    content = await archive_at(session, name, timestamp)
+    content = (await archive_content(session, name)).at(timestamp)
     if not content.covers(timestamp):
         require(timestamp, windows)
     return content

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
-from pgherd.client.recovery.archive import ArchiveContent, Window
+from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
@@ -45,8 +45,7 @@ async def recovery(request: PageRequest) -> Page:
         return Page("recovery.html", {**content, "problem": str(error)}, request.key)
     if archive.windows is None:
         return Page("recovery.html", {**content, "problem": _of_walg(request, archive)}, request.key)
-    choice = _choice(request, archive, archive.windows, conditions)
-    return Page("recovery.html", {**content, "archive": archive, **choice}, request.key)
+    return Page("recovery.html", {**content, **_choice(request, archive, conditions)}, request.key)
 
 
 def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
@@ -56,24 +55,35 @@ def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
     return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
-def _choice(
-    request: PageRequest, archive: ArchiveContent, stored: Sequence[Window], conditions: Mapping[str, Any]
-) -> dict[str, Any]:
-    """Build the view model for the time in the URL, or for the latest restorable time."""
-    clock, text, refusal = request.clock, request.query("at"), ""
+def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any]) -> dict[str, Any]:
+    """Build the view model for the time in the URL, or for the latest restorable time.
+
+    The page shows the archive of the major version that ran at that time.
+    """
+    clock, text, refusal, chosen = request.clock, request.query("at"), "", None
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
-    windows = with_newest(stored, clock.now) if works else stored
-    last = windows[-1].end if windows else None
-    chosen = last.replace(microsecond=0) if last else None
+    archives = [content for content in (current, *current.others) if content.windows]
     try:
         if text:
             shift = request.query("by")  # from the arrow keys, counted from what was typed
             chosen = clock.read(text) + timedelta(seconds=int(shift) if SHIFT.fullmatch(shift) else 0)
+    except PgherdError as error:
+        refusal = str(error)
+    archive = current.at(chosen) if chosen else current
+    archive = archive if archive.windows or not archives else archives[0]
+    stored, until_now = archive.windows or (), works and archive is current
+    windows = with_newest(stored, clock.now) if until_now else stored
+    try:
+        if chosen:
             require(chosen, windows)
     except PgherdError as error:
         refusal = str(error)
+    chosen = chosen or (windows[-1].end.replace(microsecond=0) if windows else None)
     base = base_of(archive, chosen) if chosen else None
     return {
+        "archive": archive,
+        "others": [content for content in archives if content is not archive],
+        "is_current": archive is current,
         "chosen": chosen,
         "text": text if refusal else "",
         "refusal": refusal,
@@ -82,7 +92,7 @@ def _choice(
         "base": base,
         "replay": chosen - base if base and chosen else None,
         "line": timeline(archive, windows, chosen, clock),
-        "until_now": works,
+        "until_now": until_now,
         "gaps": gaps(stored),
         "name": request.query("as") or name_of_copy(request.key.name, "-then"),
     }
