@@ -8,6 +8,8 @@ import tempfile
 from pathlib import Path
 
 MEMORY = "/dev/shm"
+IN_MEMORY = "PGHERD_TEST_IN_MEMORY"
+"""A program other than pytest sets this variable to use the memory too."""
 NEEDED = 8 << 30
 """Free bytes below which the disk is used."""
 
@@ -15,10 +17,10 @@ NEEDED = 8 << 30
 def scratch_folder(prefix: str, disk: str | None = None) -> Path:
     """Create a folder in memory if possible, else under ``disk`` or the default temporary directory.
 
-    Tests kill processes and never cut the power, so disk writes would only cost time. Benchmarks and the soak test
-    always use the disk.
+    Tests kill processes and never cut the power, so disk writes would only cost time. Benchmarks and the random
+    faults always use the disk.
     """
-    in_memory = "PYTEST_VERSION" in os.environ and _memory_is_usable()
+    in_memory = os.environ.keys() & {"PYTEST_VERSION", IN_MEMORY} and _memory_is_usable()
     return Path(tempfile.mkdtemp(prefix=prefix, dir=MEMORY if in_memory else disk))
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import itertools
+import os
 import re
 import subprocess
 import sys
@@ -21,6 +22,7 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 from faults.soak import KEPT, change
 from random_user.catalog import OPERATIONS
 from random_user.trial import Trial, shortest
+from scratch import IN_MEMORY
 
 NEXT = re.compile(r"(?<=Next seed of the random user: )\d+")
 ROW = re.compile(r"^\| (\d+) \| (\d+) \| (\d+) \| (\d+) \| (\d+) \| `(\w+)` \|$", re.MULTILINE)
@@ -69,6 +71,7 @@ def main() -> int:
     options = parser.parse_args()
     if unknown := set(options.operations) - OPERATIONS.keys():
         parser.error(f"unknown operations: {', '.join(sorted(unknown))}; --help lists them")
+    os.environ[IN_MEMORY] = "1"
     if options.seed is not None:
         return bool(run(options.seed, options.operations or None, options).failure)
     if options.operations or options.released:
