@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
 
-from pgarchive import sentinel
+from pgarchive import absence, sentinel
+from pgarchive.absence import Absence
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.contents import Contents, segment_size_of
 from pgarchive.errors import Damaged, Missing
@@ -79,8 +80,19 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
         raise Damaged(f"{stored.name}: {error}") from None
 
 
+def absences(archive: Archive) -> tuple[Absence, ...]:
+    """The recorded absences, oldest first. Raises Unavailable."""
+    stored = archive.store.listing(absence.DIRECTORY).objects
+    return absence.parse(one.name.removeprefix(f"{absence.DIRECTORY}/") for one in stored)
+
+
+def record_absence(archive: Archive, absent: Absence) -> None:
+    """Raises Unavailable."""
+    archive.store.write(f"{absence.DIRECTORY}/{absent}", [b"The data was set aside between these two times.\n"])
+
+
 def read_contents(archive: Archive) -> Contents:
-    """List the archive's backups, segments and timelines. Raises Unavailable, Damaged."""
+    """List the archive's backups, segments, timelines and absences. Raises Unavailable, Damaged."""
     found = backups(archive)
     size = segment_size_of(found)
     segments: dict[Segment, datetime] = {}
@@ -96,7 +108,7 @@ def read_contents(archive: Archive) -> Contents:
             history = _history(archive, stored.name)
             if history is not None:
                 timelines[number] = Timeline.parse(number, history)
-    return Contents(found, segments, timelines, size)
+    return Contents(found, segments, timelines, size, absences(archive))
 
 
 def _history(archive: Archive, name: str) -> str | None:

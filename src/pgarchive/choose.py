@@ -8,7 +8,7 @@ would notice only after hours.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -87,7 +87,8 @@ class Window:
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
     """Return the newest backup that can reach the target, with its chain.
 
-    A target time may belong to an earlier history, from before the cluster's data was replaced.
+    A target time may belong to an earlier history, from before the cluster's data was replaced. A history whose
+    data was set aside at that time is used only if the target names its timeline.
     """
     if not contents.backups:
         return Impossible("the archive has no backup")
@@ -96,9 +97,15 @@ def choose(contents: Contents, target: Target) -> Choice | Impossible:
     timelines = contents.histories if target.time is not None else (contents.newest_timeline,)
     if target.timeline is not None:
         timelines = (contents.timeline(target.timeline),)
-    choices = (_on(contents, timeline, target) for timeline in timelines)
+    choices = (_on(contents, timeline, target) for timeline in timelines if not _is_absent(contents, timeline, target))
     found = next((choice for choice in choices if choice is not None), None)
     return found or Impossible(_reason(contents, timelines[0], target), _nearest(contents, target))
+
+
+def _is_absent(contents: Contents, timeline: Timeline, target: Target) -> bool:
+    if target.time is None or target.timeline is not None:
+        return False
+    return any(absence.start < target.time < absence.end for absence in contents.absences_of(timeline))
 
 
 def _on(contents: Contents, timeline: Timeline, target: Target) -> Choice | None:
@@ -146,9 +153,18 @@ def all_windows(contents: Contents) -> Sequence[Window]:
     """
     found: list[Window] = []
     for timeline in contents.histories:
-        parts = (_beside(window, found) for window in windows(contents, timeline))
+        served = (part for window in windows(contents, timeline) for part in _served(contents, timeline, window))
+        parts = (_beside(window, found) for window in served if window.start <= window.end)
         found += [part for part in parts if part.start <= part.end]
     return tuple(sorted(found, key=lambda window: window.start))
+
+
+def _served(contents: Contents, timeline: Timeline, window: Window) -> Iterator[Window]:
+    """Split a window at the absences of its history. A part may end before it starts."""
+    for absence in contents.absences_of(timeline):
+        yield replace(window, end=min(window.end, absence.start))
+        window = replace(window, start=max(window.start, absence.end))
+    yield window
 
 
 def _beside(window: Window, others: Sequence[Window]) -> Window:
@@ -159,6 +175,8 @@ def _beside(window: Window, others: Sequence[Window]) -> Window:
 
 
 def _reason(contents: Contents, timeline: Timeline, target: Target) -> str:
+    if _is_absent(contents, timeline, target):
+        return f"at {target}, the cluster had other data, which was rolled back later and has no backup for that time"
     possible = windows(contents, timeline)
     if not possible:
         return f"no backup on timeline {timeline.number} has all its WAL and all backups that it is based on"

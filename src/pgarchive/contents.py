@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
+from pgarchive.absence import Absence
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 
@@ -44,6 +45,7 @@ class Contents:
     segments: Mapping[Segment, datetime] = field(default_factory=dict)
     timelines: Mapping[int, Timeline] = field(default_factory=dict)
     segment_size: int = SEGMENT_SIZE
+    absences: tuple[Absence, ...] = ()
 
     @cached_property
     def by_name(self) -> Mapping[str, Backup]:
@@ -74,6 +76,10 @@ class Contents:
     def timeline(self, number: int) -> Timeline:
         """Return the timeline with its ancestors, if the archive has its history file."""
         return self.timelines.get(number, Timeline(number))
+
+    def absences_of(self, timeline: Timeline) -> Sequence[Absence]:
+        """Return the absences of this timeline's history, oldest first."""
+        return [absence for absence in self.absences if absence.timeline in timeline.numbers]
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
         """Return the backups needed to restore this one, the full backup first; None if one is missing."""

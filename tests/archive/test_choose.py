@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from dataclasses import replace
+from datetime import datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from archive.timelines import contents, full_backup, increment_on, time_of
+from pgarchive import absence
+from pgarchive.absence import Absence
+from pgarchive.archive import absences, open_archive, record_absence
 from pgarchive.choose import Choice, Impossible, Target, all_windows, choose, windows
 from pgarchive.contents import Contents
 from pgarchive.names import SEGMENT_SIZE
@@ -123,9 +128,41 @@ def test_an_abandoned_timeline_is_not_a_separate_history() -> None:
     assert isinstance(choose(archive, Target(time=time_of(30))), Impossible)
 
 
+GIVEN_UP = full_backup(21, timeline=2)
+ROLLED_BACK = contents([FIRST, GIVEN_UP], range(5, 40), {2: range(20, 26)}, t2="# new history\n")
+"""Timeline 2 served from 19 to 26. Then the cluster returned to the data of timeline 1."""
+
+
+def spans(archive: Contents) -> list[tuple[datetime, datetime]]:
+    return [(window.start, window.end) for window in all_windows(archive)]
+
+
 def test_if_two_histories_contain_a_time_the_later_one_is_used() -> None:
-    """Timeline 2 served from 20 to 25. Then the cluster returned to the data of timeline 1."""
-    given_up = full_backup(21, timeline=2)
-    archive = contents([FIRST, given_up], range(5, 40), {2: range(20, 26)}, t2="# new history\n")
-    assert chosen(archive, Target(time=time_of(24))) == [FIRST.name]
-    assert [(window.start, window.end) for window in all_windows(archive)] == [(FIRST.finished, time_of(39))]
+    assert chosen(ROLLED_BACK, Target(time=time_of(24))) == [FIRST.name]
+    assert spans(ROLLED_BACK) == [(FIRST.finished, time_of(39))]
+
+
+def test_data_that_was_set_aside_does_not_answer_for_that_time() -> None:
+    archive = replace(ROLLED_BACK, absences=(Absence(1, time_of(19), time_of(26)),))
+    assert spans(archive) == [
+        (FIRST.finished, time_of(19)),
+        (GIVEN_UP.finished, time_of(25)),
+        (time_of(26), time_of(39)),
+    ]
+    answers = {hour: chosen(archive, Target(time=time_of(hour))) for hour in (19, 24, 26)}
+    assert answers == {19: [FIRST.name], 24: [GIVEN_UP.name], 26: [FIRST.name]}
+    before_its_backup = refused(archive, Target(time=time_of(20)))
+    assert "rolled back" in before_its_backup.reason
+    assert before_its_backup.nearest == Target(time=GIVEN_UP.finished)
+    assert chosen(archive, Target(time=time_of(24), timeline=1)) == [FIRST.name]
+
+
+def test_absences_are_read_back_and_other_objects_are_skipped(tmp_path: Path) -> None:
+    archive = open_archive({"WALG_FILE_PREFIX": str(tmp_path)})
+    assert absences(archive) == ()
+    early, late = Absence(65537, time_of(1), time_of(2) + timedelta(microseconds=1)), Absence(1, time_of(3), time_of(4))
+    for one in (late, early, late):
+        record_absence(archive, one)
+    for name in ("README", "00000001_now_later", "00000001_20260101T030000.000000Z"):
+        archive.store.write(f"{absence.DIRECTORY}/{name}", [b""])
+    assert absences(archive) == (early, late)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ import pytest
 from instance.pods import Pod, Pods, wait
 from instance.test_upgrade import archives, dying, everything, report, restarted
 from pgarchive.archive import backups, open_archive, read_contents
-from pgarchive.choose import all_windows
+from pgarchive.choose import Target, all_windows, choose
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -73,12 +74,20 @@ def test_restore_and_rollback(pods: Pods) -> None:
     wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
     kept = report(pods, first, "former-data")
     assert kept["version"] == str(MAJOR)
+    served = []
     for expected in ("0", "20001"):  # back and forth again: no data is discarded
+        served.append((datetime.now(UTC), first.sql("SELECT system_identifier FROM pg_control_system()")))
+        archives(first)
         identifier = report(pods, first, "former-data")["identifier"]
         body = {"metadata": {"annotations": {"initialize": identifier}}}
         pods.api.call("PATCH", "configmaps/past-config", body)
         wait(f"the other data serve: {expected}", lambda x=expected: first.is_primary() and rows(first) == x, *both)
         wait("the replica follows", lambda x=expected: second.is_streaming() and rows(second) == x, *both)
+    archives(first)
+    wait("both rollbacks are recorded", lambda: len(read_contents(open_archive(place)).absences) == 2, first)
+    for time, identifier in served:
+        choice = choose(read_contents(open_archive(place)), Target(time=time))
+        assert str(choice.chain[-1].system_identifier) == identifier, "the data of that time is restored"
 
     left = first.data.with_name("data_new")
     first.run("cp", "-r", str(first.data / "global"), str(left))

@@ -86,7 +86,8 @@ def back(team: Team) -> None:
         wait_until_healthy(team.cluster)
         before_rollback = timestamp(team.history[-1].time)
         refused(team, "restore", team.name, "--in-place", "--at", before_rollback, fix="without --in-place")
-        _restore_to_new_cluster(team, team.history[-1])
+    wait_until_healthy(team.cluster)
+    _restore_to_new_cluster(team, team.history[-1])
 
 
 @operation(with_previous_data, weight=5)

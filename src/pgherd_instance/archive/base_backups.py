@@ -36,7 +36,7 @@ from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
-from pgherd_instance.archive import archive_status, continuity
+from pgherd_instance.archive import archive_status, continuity, returns
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.main.backup_timer import PENDING
 from pgherd_instance.server import connection
@@ -121,6 +121,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     archive = open_archive(variables)
     settings = settings_of(variables)
     unarchived = continuity.unarchived_wal(connection.data())
+    returns.record(archive, connection.data())
     contents = read_contents(archive)
     duty = duty_of(
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups

@@ -36,7 +36,8 @@ def without_version(variables: Mapping[str, str]) -> Mapping[str, str]:
 def newer_at(variables: Mapping[str, str], target: Target) -> int:
     """Return the major version that the cluster ran at the target, if it is higher than this pod's; otherwise 0.
 
-    After the rollback of an upgrade, the older archive also covers that time, but without the writes of the clients.
+    Unless the rollback is recorded (:mod:`pgarchive.absence`), the older archive also covers that time, without its
+    writes.
     """
     own = int(connection.major())
     installed = (int(path.name) for path in connection.programs().parents[1].glob("[0-9][0-9]"))

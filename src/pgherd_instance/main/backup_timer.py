@@ -19,6 +19,8 @@ VARIABLE = "PGHERD_WAL_ENVIRONMENT"
 
 PENDING = "archiver/backup-wanted"
 REQUESTED = "archiver/backup-requested"
+RETURNED = "pgherd.returned"
+"""File in the data directory with the notes of :mod:`pgherd_instance.archive.returns`."""
 
 
 def wake() -> None:
@@ -32,16 +34,16 @@ def _note(directory: Path) -> Path:
 
 
 class BackupTimer:
-    """Starts the backup program on schedule, or when a marker file appears next to the directory ``data``.
+    """Starts the backup program on schedule, or when a marker file appears in or next to the directory ``data``.
 
-    The archiver creates a marker when the archive has lost WAL, and ``request-backup`` creates one for a user.
-    ``begin`` is the child's ``preexec_fn``.
+    The archiver creates a marker when the archive has lost WAL, and ``request-backup`` creates one for a user. A
+    rollback also creates one. ``begin`` is the child's ``preexec_fn``.
     """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         directory = os.environ.get(VARIABLE, "")
         self._directory = Path(directory) if directory else None
-        self._markers = (data.parent / PENDING, data.parent / REQUESTED)
+        self._markers = (data.parent / PENDING, data.parent / REQUESTED, data / RETURNED)
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
 

@@ -29,6 +29,7 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
+from pgherd_instance.archive import returns
 from pgherd_instance.data import disk_space
 from pgherd_instance.errors import ConfigurationError
 from pgherd_instance.upgrade import journal, lineage, snapshot
@@ -139,6 +140,7 @@ def _swap_in_kept(place: Place, store: Store, directory: Path) -> None:
     logger.warning("switching to the kept data of PostgreSQL %s", previous)
     own = identifier(place, place.data)
     lineage.write(directory, (*lineage.read(place.data), *lineage.read(directory), own, identifier(place, directory)))
+    returns.note(place, directory)
     # After a restore, both have the same version, so the name needs the identifier.
     aside = place.kept(own if current == previous else current)
     _exchange(place, Journal(Phase.EXCHANGE, current, previous), directory, aside)
@@ -184,8 +186,8 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
     described = leader.whole(f"../{place.directory.name}/{snapshot.LINKS}")
     description: Mapping[str, Any] = json.loads(described) if described else {}
     fits = bool(description) and description["identifiers"][0] == own
-    returns = int(current) > int(leader.major)
-    keeps = returns or (fits and description["keeper"] == store.name)
+    is_rollback = int(current) > int(leader.major)
+    keeps = is_rollback or (fits and description["keeper"] == store.name)
     if keeps and disk_space.measure(place.data.parent).has_space_for(leader.size + WAL):
         logger.warning("keeping the data of PostgreSQL %s; copying the leader", current)
         for directory in kept(place):
@@ -193,7 +195,12 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
         place.data.rename(place.kept(current))
         journal.sync(place.data.parent)
         return
-    if fits and not returns and _stopped_at(place, description["checkpoint"]) and _build(place, leader, description):
+    if (
+        fits
+        and not is_rollback
+        and _stopped_at(place, description["checkpoint"])
+        and _build(place, leader, description)
+    ):
         _exchange(place, entry, place.new, place.old)
         logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
         return

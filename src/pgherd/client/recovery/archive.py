@@ -63,7 +63,8 @@ class ArchiveContent:
     def at(self, timestamp: datetime) -> ArchiveContent:
         """Return the archive with the data of that time, or this one if none has it.
 
-        After the rollback of an upgrade, two cover the time in between. The newer version's has the clients' writes.
+        Two cover the time before a rollback that is not recorded (``pgarchive.absence``). The newer version's then has
+        the clients' writes.
         """
         covering = (content for content in (self, *self.others) if content.covers(timestamp))
         return max(covering, key=lambda content: content.major, default=self)
