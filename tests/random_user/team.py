@@ -5,11 +5,9 @@ from __future__ import annotations
 import contextlib
 import itertools
 import json
-import os
 import re
 import shlex
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -22,10 +20,10 @@ from localkube_platform import LocalkubePlatform
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from platforms import broken_invariants, eventually
 from random_user.application import ROLE, Application, Route
+from random_user.command_line import CommandLine
 from random_user.ledger import Snapshot
 from random_user.versions import CHECKOUT
 
-COMMAND_SECONDS = 600
 LOSS = re.compile("were replaced by others|without the last")
 """Invariants that an announced replacement of the data breaks. The ledger judges those cases."""
 
@@ -61,6 +59,7 @@ class Team:
     output: str = ""
     """Everything that the commands of the current step have printed."""
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
+    _command_line: CommandLine | None = field(default=None, init=False)
 
     # --- state --------------------------------------------------------------------------------------------------
 
@@ -124,17 +123,15 @@ class Team:
 
     def run(self, *words: object) -> subprocess.CompletedProcess[str]:
         """Run ``pgherd`` without recording it."""
-        environment = {**os.environ, "KUBECONFIG": str(self.machine.kubeconfig), "PYTHONPATH": str(self.source)}
-        return subprocess.run(
-            [sys.executable, "-m", "pgherd.cli", *map(str, words)],
-            env={**environment, "COLUMNS": "400"},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            timeout=COMMAND_SECONDS,
-            check=False,
-        )
+        environment = {"KUBECONFIG": str(self.machine.kubeconfig), "PYTHONPATH": str(self.source), "COLUMNS": "400"}
+        if self._command_line is None or self._command_line.environment != environment:
+            self.close()
+            self._command_line = CommandLine(environment)
+        return self._command_line.run([str(word) for word in words])
+
+    def close(self) -> None:
+        if self._command_line is not None:
+            self._command_line.close()
 
     def pgherd(self, *words: object, status: int = 0) -> str:
         """Run ``pgherd``, require the exit status, and return the output."""
@@ -143,8 +140,8 @@ class Team:
         try:
             result = self.run(*words)
         except subprocess.TimeoutExpired as timeout:
-            self.transcript.add_output((timeout.stdout or b"").decode())
-            raise AssertionError(f"{command} still runs after {COMMAND_SECONDS} s") from None
+            self.transcript.add_output(timeout.stdout)
+            raise AssertionError(f"{command} still runs after {timeout.timeout} s") from None
         self.transcript.add_output(result.stdout)
         self.output += result.stdout
         last_line = result.stdout.strip().rpartition("\n")[2]

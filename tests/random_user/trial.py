@@ -5,6 +5,7 @@ The seed chooses the first cluster and, at each step, one of the operations that
 
 from __future__ import annotations
 
+import contextlib
 import random
 import shutil
 import traceback
@@ -124,7 +125,7 @@ class Trial:
             machine.operator.start()
         team.create(cluster, start.spec())
         cluster.wait_settled()
-        with team.application:
+        with contextlib.closing(team), team.application:
             check_step(team)
             for operation in self._operations(team):
                 self._step(team, operation)
