@@ -9,8 +9,8 @@ The record is an object whose name has all values, so that one listing reads the
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 DIRECTORY = "absences"
@@ -39,3 +39,18 @@ def parse(names: Iterable[str]) -> tuple[Absence, ...]:
             start, end = (datetime.strptime(time, TIME).replace(tzinfo=UTC) for time in times)
             found.append(Absence(int(timeline, 16), start, end))
     return tuple(sorted(found, key=lambda absence: absence.start))
+
+
+def agreed(absences: Sequence[Absence]) -> list[Absence]:
+    """Reduce overlapping records of one history to the time that they have in common, oldest first.
+
+    Each member that kept the data writes a record. One that lagged or was down reports too long a time.
+    """
+    absences = [one for one in absences if one.start < one.end]
+    found = {}
+    for one in absences:
+        overlapping = [other for other in absences if other.start < one.end and one.start < other.end]
+        start, end = max(other.start for other in overlapping), min(other.end for other in overlapping)
+        if start < end:
+            found[start] = replace(one, start=start, end=end)
+    return [found[start] for start in sorted(found)]

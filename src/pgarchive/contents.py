@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
-from pgarchive.absence import Absence
+from pgarchive.absence import Absence, agreed
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 
@@ -79,7 +79,7 @@ class Contents:
 
     def absences_of(self, timeline: Timeline) -> Sequence[Absence]:
         """Return the absences of this timeline's history, oldest first."""
-        return [absence for absence in self.absences if absence.timeline in timeline.numbers]
+        return agreed([absence for absence in self.absences if absence.timeline in timeline.numbers])
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
         """Return the backups needed to restore this one, the full backup first; None if one is missing."""

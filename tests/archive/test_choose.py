@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import datetime, timedelta
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ SECOND = increment_on(FIRST, 20)
 THIRD = increment_on(SECOND, 30)
 WHOLE = contents([FIRST, SECOND, THIRD], range(5, 40))
 HOUR = timedelta(hours=1)
+Hours = list[tuple[int, int]]
 
 
 def chosen(archive: Contents, target: Target) -> list[str]:
@@ -155,6 +157,20 @@ def test_data_that_was_set_aside_does_not_answer_for_that_time() -> None:
     assert "rolled back" in before_its_backup.reason
     assert before_its_backup.nearest == Target(time=GIVEN_UP.finished)
     assert chosen(archive, Target(time=time_of(24), timeline=1)) == [FIRST.name]
+
+
+@pytest.mark.parametrize(
+    ("recorded", "absent"),
+    [
+        pytest.param([(12, 14), (11, 15)], [(12, 14)], id="a replica lagged and returned later"),
+        pytest.param([(12, 14), (20, 22), (11, 30)], [(12, 14), (20, 22)], id="a replica missed two rollbacks"),
+        pytest.param([(12, 14), (13, 13), (18, 17)], [(12, 14)], id="empty records"),
+    ],
+)
+def test_a_stale_member_does_not_hide_restorable_times(recorded: Hours, absent: Hours) -> None:
+    archive = replace(WHOLE, absences=tuple(Absence(1, time_of(start), time_of(end)) for start, end in recorded))
+    gaps = [(previous[1], later[0]) for previous, later in pairwise(spans(archive))]
+    assert gaps == [(time_of(start), time_of(end)) for start, end in absent]
 
 
 def test_absences_are_read_back_and_other_objects_are_skipped(tmp_path: Path) -> None:
