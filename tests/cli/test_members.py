@@ -10,10 +10,10 @@ import pytest
 from cli.servers import Server
 from pgherd.cli.logs import choose
 from pgherd.client.session import Session
-from pgherd.client.views.members import read_members, readable
+from pgherd.client.views.members import NO_MEMBERS, read_members, readable
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
-from pgherd.kube.resources import PODS, STATEFUL_SETS
+from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}
 
@@ -30,7 +30,7 @@ def statefulset(name: str) -> dict[str, Any]:
 async def make_pod(server: Server, name: str, status: dict[str, Any], labels: dict[str, str] = LABELS) -> None:
     annotations = {"status": json.dumps(status)}
     metadata = {"name": name, "namespace": "default", "labels": labels, "annotations": annotations}
-    spec = {"containers": [{"name": "postgres", "image": "x"}]}
+    spec = statefulset(name)["spec"]["template"]["spec"]
     await server.kube.create(PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
     seen = {
         "phase": "Running",
@@ -62,6 +62,19 @@ async def test_roles_lags_and_the_superuser_need_no_configuration(server: Server
     assert choose(members, "0") == "acid-a-0"
     with pytest.raises(PgherdError, match="acid-a-0, acid-a-1"):
         choose(members, "7")
+
+
+async def test_members_are_found_while_their_statefulset_is_replaced(server: Server) -> None:
+    session = Session(server.kube, "default")
+    metadata = {"name": "acid-a", "namespace": "default", "labels": {**LABELS, "spilo-role": "master"}}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 5432}]}}
+    await server.kube.create(SERVICES, service)
+    assert await read_members(session, "acid-a") == NO_MEMBERS
+    await make_pod(server, "acid-a-0", {"role": "replica", "state": "running"})
+    await make_pod(server, "acid-a-1", {"role": "primary", "state": "running"})
+    members = await read_members(session, "acid-a")
+    assert [(row.name, row.leads) for row in members.rows] == [("acid-a-0", False), ("acid-a-1", True)]
+    assert (members.labels, members.superuser) == ({"cluster-name": "acid-a"}, "admin")
 
 
 async def test_unreported_values_stay_unknown(server: Server) -> None:

@@ -8,12 +8,14 @@ instance 2.1). If the pods are reachable, Patroni is queried directly.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 import msgspec
 
+from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.instances import PATRONI_STATUS, Instance
@@ -21,7 +23,7 @@ from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniClus
 from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, STATEFUL_SETS, Resource
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, SERVICES, STATEFUL_SETS, Resource
 from pgherd.observe.instances import instances
 from pgherd.patroni.answers import view_of_pods
 from pgherd.patroni.reader import read_cluster, read_member
@@ -90,20 +92,35 @@ NO_MEMBERS = Members((), {}, Unknown("the cluster has no StatefulSet"))
 
 
 async def read_members(session: ReadingSession, name: str, *, ask_patroni: bool = True) -> Members:
-    """Read the members of a cluster. Empty if it has no StatefulSet.
+    """Read the members of a cluster. Empty if it has neither a StatefulSet nor pods.
 
     Without ``ask_patroni``, only the pod annotations are read, which avoids waiting for unreachable pods.
     """
-    try:
-        statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
-    except NotFound:
+    if not (found := await _labels_and_template(session, name)):
         return NO_MEMBERS
-    labels = statefulset["spec"]["selector"].get("matchLabels") or {}
+    labels, template = found
     pods = await pods_of(session, name, labels)
     on_pods = view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in pods})
     view = await _ask(name, pods, on_pods) if ask_patroni else Unknown("Patroni was not asked")
     rows = tuple(_row(instance, on_pods.member(instance.name)) for instance in instances(pods, view, ""))
-    return Members(rows, labels, view, _superuser(statefulset), tuple(pods))
+    return Members(rows, labels, view, _superuser(template), tuple(pods))
+
+
+async def _labels_and_template(session: ReadingSession, name: str) -> tuple[Mapping[str, str], Object] | None:
+    """Return the labels that select the cluster's objects, and the template of its pods.
+
+    The operator replaces a StatefulSet to change its volumes, while the pods keep running. In that moment, the Service
+    has the label with the cluster's name, and a pod stands for the template.
+    """
+    with contextlib.suppress(NotFound):
+        spec = (await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name)))["spec"]
+        return spec["selector"].get("matchLabels") or {}, spec["template"]
+    with contextlib.suppress(NotFound, Forbidden):
+        service = await session.kube.get(SERVICES.at(session.namespace, name))
+        labels = {key: value for key, value in service.metadata.labels.items() if value == name}
+        if labels and (pods := await pods_of(session, name, labels)):
+            return labels, await session.kube.get(PODS.whole().at(session.namespace, pods[0].metadata.name))
+    return None
 
 
 async def pods_of(session: ReadingSession, name: str, labels: Mapping[str, str]) -> list[Pod]:
@@ -129,8 +146,8 @@ def _belongs(pod: Pod, name: str) -> bool:
     return stem == name and number.isdigit()
 
 
-def _superuser(statefulset: Mapping[str, Any]) -> str:
-    containers = statefulset["spec"]["template"]["spec"]["containers"]
+def _superuser(template: Object) -> str:
+    containers = template["spec"]["containers"]
     values = (
         variable.get("value")
         for c in containers
