@@ -35,11 +35,14 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     report = yield
     if report.failed and isinstance(item, pytest.Function):
         for used in {id(one): one for one in item.funcargs.values() if isinstance(one, Platform)}.values():
-            for log in used.logs:
-                if log.is_file():
-                    tail = log.read_text(errors="replace").splitlines()[-LOG_TAIL:]
-                    report.sections.append((f"{log}", "\n".join(tail)))
+            report.sections += _log_tails(used)
     return report
+
+
+def _log_tails(place: Platform) -> list[tuple[str, str]]:
+    """Return (path, last lines) for each of the platform's logs."""
+    logs = (log for log in place.logs if log.is_file())
+    return [(str(log), "\n".join(log.read_text(errors="replace").splitlines()[-LOG_TAIL:])) for log in logs]
 
 
 @pytest.fixture(autouse=True)
@@ -113,7 +116,16 @@ def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
     for cluster in made.values():
         shared.api.call("DELETE", cluster.path)
     for cluster in made.values():
-        eventually(lambda one=cluster: shared.api.find(one.path) is None, f"{cluster.name} is deleted")
+        _wait_for_deletion(shared, cluster)
+
+
+def _wait_for_deletion(place: Platform, cluster: Cluster) -> None:
+    """Fail with the pods and logs. The teardown of a shared fixture belongs to a test that may not have used it."""
+    try:
+        eventually(lambda: place.api.find(cluster.path) is None, f"{cluster.name} is deleted")
+    except AssertionError as error:
+        pods = {name: (pod["metadata"].get("deletionTimestamp"), pod["status"]) for name, pod in cluster.pods().items()}
+        raise AssertionError("\n".join([f"{error}\n{pods}", *(text for _, text in _log_tails(place))])) from None
 
 
 @pytest.fixture

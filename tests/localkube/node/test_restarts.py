@@ -48,6 +48,7 @@ async def test_a_new_localkube_stops_a_pod_that_is_terminating(namespaces: bool,
         script = f"trap '{on_sigterm}' TERM; echo up; while :; do sleep 0.1; done"
         machine.make_pod("p", script, spec={"initContainers": [init]})
         await machine.logged("p", "up")
+        await machine.running("p")
         pids = all_of(machine, "p")
         runners, machine.cluster.runners = machine.cluster.runners, ()
         await machine.cluster.restart()
@@ -62,6 +63,7 @@ async def test_drain_ends_all_and_the_next_start_resumes() -> None:
     async with local_machine() as machine:
         machine.make_pod("p", "trap 'echo clean; exit 0' TERM; echo up; while :; do sleep 0.1; done")
         await machine.logged("p", "up")
+        await machine.running("p")
         pids, uid = all_of(machine, "p"), machine.pod("p")["metadata"]["uid"]
         await asyncio.wait_for(machine.agent.drain(), 60)
         assert not {pid for pid in pids if processes.is_running(pid)}
