@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -14,6 +15,8 @@ import pytest
 
 from archive.databases import Database, place
 from pgarchive.archiver import settings
+from pgarchive.archiver.control_file import ControlFile
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.store import open_store
 from pgarchive.wal import open_archive
 
@@ -141,11 +144,12 @@ def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str
         restored.stop()
 
 
-def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path) -> None:
+@pytest.mark.parametrize("source", ["archive", "stream"])
+def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path, source: str) -> None:
     """After a switchover and back, PostgreSQL also archives the first timeline's last segment under its old name.
 
     Each member has different bytes after the end of that timeline. The second upload would be refused forever, and
-    would block all later WAL.
+    would block all later WAL. A standby that learns of the switch from the stream asks before it has switched.
     """
     variables = {"WALG_FILE_PREFIX": str(tmp_path)}
     with place(MAJOR) as first, place(MAJOR) as second, ExitStack() as archivers:
@@ -164,7 +168,8 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         second.program("pg_ctl", "-D", second.data, "-w", "promote")
 
         (first.data / "standby.signal").touch()
-        first.start(**pods[first].settings, primary_conninfo=f"host={second.folder} user=postgres")
+        following = {**pods[first].settings, "primary_conninfo": f"host={second.folder} user=postgres"}
+        first.start(**following | ({"restore_command": ""} if source == "stream" else {}))
         write(second, 1, 2)
         wait_until(lambda: has_caught_up(first, second))
         second.stop()
@@ -180,3 +185,34 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         first.stop()
     assert changed in names
     assert leftover not in names
+
+
+@pytest.mark.parametrize("major", [14, 18])
+def test_a_timeline_switch_is_noticed_before_the_next_checkpoint(major: int) -> None:
+    with place(major) as first, place(major) as second:
+        initialise(first)
+        first.start()
+        clone(first, second, "-R")
+        second.start()
+        wait_until(lambda: streams(first))
+        first.stop()
+        second.program("pg_ctl", "-D", second.data, "-w", "promote")
+        changed = min(file.name for file in (second.data / "pg_wal").glob("00000002????????????????"))
+        leftover, directory = f"00000001{changed[8:]}", WalDirectory(first.data, "archive")
+        shutil.copy(second.data / "pg_wal" / "00000002.history", first.data / "pg_wal")
+        assert not directory.is_outdated(leftover)
+
+        (first.data / "standby.signal").touch()
+        first.start(primary_conninfo=f"host={second.folder} user=postgres")
+        with second.connect() as connection:
+            connection.execute("CREATE TABLE event (n int)")
+        wait_until(lambda: has_caught_up(first, second))
+        assert ControlFile.read(first.data).in_recovery
+        assert directory.is_outdated(leftover)
+        assert not directory.is_outdated(changed)
+
+        second.stop("immediate")
+        first.program("pg_ctl", "-D", first.data, "-w", "promote")
+        assert ControlFile.read(first.data) == ControlFile(3, in_recovery=False)
+        assert not directory.is_outdated(f"00000003{changed[8:]}")
+        first.stop("immediate")

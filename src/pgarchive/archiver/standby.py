@@ -32,11 +32,14 @@ def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
     :raises Unavailable: it is not known; PostgreSQL keeps the file and asks again.
     :raises Postponed: the server stops.
     """
-    if directory.is_restoring() or directory.is_outdated(name):
+    if directory.is_restoring():
         # What a restore reads comes from an archive, perhaps of another cluster.
         return True
     pause, next_check = SHORTEST_PAUSE, 0.0
-    while directory.is_standby() and directory.is_running():
+    # A timeline's last segment becomes ready just before the standby switches to the next timeline.
+    while not directory.is_outdated(name):
+        if not (directory.is_standby() and directory.is_running()):
+            return False
         if directory.is_stopping():
             raise Postponed(f"{name} is left to the primary; this standby stops")
         if time.monotonic() >= next_check:
@@ -49,4 +52,4 @@ def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
             pause = min(2 * pause, LONGEST_PAUSE)
         # A promotion is noticed at once.
         time.sleep(SHORTEST_PAUSE)
-    return False
+    return True

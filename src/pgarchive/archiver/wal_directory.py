@@ -12,18 +12,14 @@ import contextlib
 import hashlib
 import os
 import shutil
-import struct
 import time
 from pathlib import Path
 
-from pgarchive.data_directory import CONTROL
+from pgarchive.archiver.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
 
 MARKS = "archived"
 READY = ".ready"
-
-_TIMELINE = struct.Struct("<48xI")
-"""Timeline of the last checkpoint in ``pg_control`` (``ControlFileData``, unchanged from 14 to 18)."""
 
 
 def marks_directory(location: str) -> str:
@@ -59,17 +55,25 @@ class WalDirectory:
         """True if the server switched to a newer timeline in or before this segment.
 
         Recovery reads the newer timeline's copy of the segment. PostgreSQL still tries to archive the older one, whose
-        content after the switch point differs between servers.
+        content after the switch point differs between servers. A history file alone is no evidence: a former primary
+        receives it too, and its WAL after the switch point may be the only copy.
         """
         if not is_segment(name):
             return False
         try:
-            (current,) = _TIMELINE.unpack_from((self._data / CONTROL).read_bytes())
-            history = (self.path / history_file(current)).read_text()
+            control = ControlFile.read(self._data)
+            if control.in_recovery and self._has_newer_copy(name):
+                return True
+            history = (self.path / history_file(control.timeline)).read_text()
             segment = Segment.parse(name, (self.path / name).stat().st_size)
         except FileNotFoundError:
             return False
-        return Timeline.parse(current, history).segment(segment.number, segment.size).timeline > segment.timeline
+        current = Timeline.parse(control.timeline, history)
+        return current.segment(segment.number, segment.size).timeline > segment.timeline
+
+    def _has_newer_copy(self, name: str) -> bool:
+        """True if this segment also exists on a newer timeline. A name begins with the timeline's eight digits."""
+        return any(copy.name > name for copy in self.path.glob(f"{'?' * 8}{name[8:]}"))
 
     def is_standby(self) -> bool:
         """True until the server is promoted."""
