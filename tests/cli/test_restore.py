@@ -11,7 +11,13 @@ from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
-from pgherd.client.recovery.restore import require, restore_manifest, with_archived_version, without_blamed
+from pgherd.client.recovery.restore import (
+    require,
+    restore_manifest,
+    with_archived_version,
+    with_other_versions,
+    without_blamed,
+)
 from pgherd.client.recovery.temporary_clone import RestoreCost, clone_manifest, restore_cost
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
@@ -95,6 +101,23 @@ def test_a_time_outside_the_archive_is_refused_with_the_nearest_one() -> None:
     for hour, reason in ((9, "before the oldest backup"), (16, "after the last archived WAL")):
         with pytest.raises(PgherdError, match=reason):
             require(TARGET_TIME.replace(hour=hour), windows)
+
+
+@pytest.mark.parametrize(
+    ("hour", "advice"),
+    [
+        (9, "before the oldest backup. To fix: 2026-12-17T10:00:01Z"),
+        (12, "a gap there. To fix: 2026-12-17T11:00:00Z"),
+        (16, "after the last archived WAL. To fix: 2026-12-17T15:00:00Z"),
+    ],
+)
+def test_the_nearest_time_can_be_restored_and_may_be_of_another_version(hour: int, advice: str) -> None:
+    previous = as_windows([{"start": "2026-12-17T10:00:00.4Z", "end": "2026-12-17T11:00:00.6Z"}])
+    current = as_windows([{"start": "2026-12-17T14:30:00.4Z", "end": "2026-12-17T15:00:00.6Z"}])
+    windows = with_other_versions(current, ArchiveContent((), current, others=[ArchiveContent((), previous)]))
+    with pytest.raises(PgherdError, match=advice):
+        require(TARGET_TIME.replace(hour=hour, minute=0), windows)
+    require(datetime.fromisoformat(advice.split()[-1]), windows)
 
 
 @pytest.mark.parametrize(

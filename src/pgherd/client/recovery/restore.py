@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from pgherd.client.objects import Object
@@ -91,8 +91,13 @@ async def archive_to_restore(session: Session, name: str, timestamp: datetime) -
     windows = await restorable_with(session, name, timestamp)
     content = (await archive_content(session, name)).at(timestamp)
     if not content.covers(timestamp):
-        require(timestamp, windows)
+        require(timestamp, with_other_versions(windows, content))
     return content
+
+
+def with_other_versions(windows: Sequence[Window], content: ArchiveContent) -> Sequence[Window]:
+    """Add the windows of the cluster's other major versions."""
+    return (*windows, *(window for other in content.others for window in other.windows or ()))
 
 
 def require(timestamp: datetime, windows: Sequence[Window]) -> None:
@@ -103,9 +108,12 @@ def require(timestamp: datetime, windows: Sequence[Window]) -> None:
         return
     edges = [edge for window in windows for edge in (window.start, window.end)]
     nearest = min(edges, key=lambda edge: abs(edge - timestamp)).astimezone(UTC)
+    if nearest > timestamp and nearest.microsecond:
+        # The message has whole seconds, and the time that it names must be inside the window.
+        nearest += timedelta(seconds=1)
     fix = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest restorable time"
-    if timestamp > windows[-1].end:
+    if timestamp > max(edges):
         reason = "that is after the last archived WAL"
     else:
-        reason = "that is before the oldest backup" if timestamp < windows[0].start else "the archive has a gap there"
+        reason = "that is before the oldest backup" if timestamp < min(edges) else "the archive has a gap there"
     raise PgherdError(f"{timestamp.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. To fix: {fix}")

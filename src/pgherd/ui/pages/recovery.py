@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
-from pgherd.client.recovery.archive import ArchiveContent
+from pgherd.client.recovery.archive import ArchiveContent, Window
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
     restore_manifest,
     with_archived_version,
     with_newest,
+    with_other_versions,
 )
 from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name
 from pgherd.client.views.overview import find
@@ -60,24 +61,15 @@ def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[s
 
     The page shows the archive of the major version that ran at that time.
     """
-    clock, text, refusal, chosen = request.clock, request.query("at"), "", None
+    clock = request.clock
+    chosen, refusal = _requested_time(request)
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     archives = [content for content in (current, *current.others) if content.windows]
-    try:
-        if text:
-            shift = request.query("by")  # from the arrow keys, counted from what was typed
-            chosen = clock.read(text) + timedelta(seconds=int(shift) if SHIFT.fullmatch(shift) else 0)
-    except PgherdError as error:
-        refusal = str(error)
     archive = current.at(chosen) if chosen else current
     archive = archive if archive.windows or not archives else archives[0]
     stored, until_now = archive.windows or (), works and archive is current
     windows = with_newest(stored, clock.now) if until_now else stored
-    try:
-        if chosen:
-            require(chosen, windows)
-    except PgherdError as error:
-        refusal = str(error)
+    refusal = _refusal(chosen, with_other_versions(windows, current)) if chosen else refusal
     chosen = chosen or (windows[-1].end.replace(microsecond=0) if windows else None)
     base = base_of(archive, chosen) if chosen else None
     return {
@@ -85,7 +77,7 @@ def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[s
         "others": [content for content in archives if content is not archive],
         "is_current": archive is current,
         "chosen": chosen,
-        "text": text if refusal else "",
+        "text": request.query("at") if refusal else "",
         "refusal": refusal,
         "steps": [(label, clock.written(chosen + timedelta(seconds=by))) for label, by in STEPS] if chosen else [],
         "other": _other(chosen) if chosen and clock.is_ambiguous(chosen) else None,
@@ -96,6 +88,26 @@ def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[s
         "gaps": gaps(stored),
         "name": request.query("as") or name_of_copy(request.key.name, "-then"),
     }
+
+
+def _requested_time(request: PageRequest) -> tuple[datetime | None, str]:
+    """Return the time in the URL, if any, and the error if it cannot be read."""
+    text, shift = request.query("at"), request.query("by")
+    # The arrow keys shift the time that was typed.
+    seconds = int(shift) if SHIFT.fullmatch(shift) else 0
+    try:
+        return (request.clock.read(text) + timedelta(seconds=seconds) if text else None), ""
+    except PgherdError as error:
+        return None, str(error)
+
+
+def _refusal(target_time: datetime, windows: Sequence[Window]) -> str:
+    """Explain why this time cannot be restored. Empty if it can."""
+    try:
+        require(target_time, windows)
+    except PgherdError as error:
+        return str(error)
+    return ""
 
 
 def _other(target_time: datetime) -> datetime:
