@@ -8,24 +8,51 @@ import subprocess
 import sys
 import time
 from queue import Queue
-from threading import Thread
+from threading import Thread, current_thread
 
+from pgherd_instance.patroni import termination
+
+PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 TRIES = 100
 """With Patroni's own handler, about one signal in eight leaves the lock held."""
 
 
 def test_no_lock_stays_taken() -> None:
-    """This runs in a separate process, whose main thread receives the signals."""
-    done = subprocess.run([sys.executable, __file__], capture_output=True, text=True, check=False)
-    assert (done.stdout, done.stderr) == ("0 locks stay taken\n", "")
+    assert in_new_process("while_logging") == (0, "0 locks stay taken\n", "")
 
 
-def main() -> None:
+def test_a_signal_during_the_start_leaves_no_waiting_threads() -> None:
+    assert in_new_process("while_starting") == (0, "", "")
+
+
+def in_new_process(scenario: str) -> tuple[int, str, str]:
+    """Run a function of this file in a process whose main thread receives the signals."""
+    command = [sys.executable, __file__, scenario]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
+    return done.returncode, done.stdout, done.stderr
+
+
+def while_starting() -> None:
+    """Patroni's constructor creates the REST API's threads, and each waits until all of them exist."""
     from patroni.daemon import AbstractPatroniDaemon
+    from patroni.log import PatroniLogger
+    from patroni.thread_pool import PatroniThreadPoolExecutor
 
-    from pgherd_instance.patroni import termination
+    class InterruptedPool(PatroniThreadPoolExecutor):
+        def submit(self, *arguments):
+            super().submit(*arguments)
+            os.kill(os.getpid(), signal.SIGTERM)
 
-    termination.install()
+    class Daemon(AbstractPatroniDaemon):
+        _run_cycle = _shutdown = None
+
+    Daemon({}, PatroniLogger())
+    InterruptedPool(max_workers=2)
+    sys.exit("the signal was ignored")
+
+
+def while_logging() -> None:
+    from patroni.daemon import AbstractPatroniDaemon
 
     class Daemon(AbstractPatroniDaemon):
         def _run_cycle(self) -> None:
@@ -39,7 +66,7 @@ def main() -> None:
     taken = 0
     for number in range(TRIES):
         lines: Queue[str] = Queue()
-        daemon = Daemon({}, None)  # type: ignore[arg-type]
+        daemon = Daemon({}, current_thread())  # a logger that has started
         thread = Thread(target=end_after, args=(number % 10 / 10_000,))
         try:
             thread.start()
@@ -57,4 +84,5 @@ def end_after(seconds: float) -> None:
 
 
 if __name__ == "__main__":
-    main()
+    termination.install()
+    globals()[sys.argv[1]]()

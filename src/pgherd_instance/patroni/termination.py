@@ -1,13 +1,19 @@
-"""Defers SIGTERM while Patroni acquires or releases a lock.
+"""Makes SIGTERM end Patroni at any moment.
 
-Patroni's handler raises SystemExit wherever the main thread happens to be. Right after an acquisition, this leaves the
-lock held forever. If it is the lock of the log queue, Patroni hangs after PostgreSQL has stopped, until the pod's grace
-period of five minutes ends. The proper place for this fix is ``patroni.daemon``.
+Patroni's handler raises SystemExit wherever the main thread happens to be. In two places, Patroni then hangs until the
+pod's grace period of five minutes ends:
+
+* Right after it has acquired a lock, such as that of the log queue, the lock stays held. The signal is deferred there.
+* During its start, the REST API's threads wait forever for those that were not created yet. The process exits at once
+  instead, because it has not started PostgreSQL or changed the DCS.
+
+The proper place for these fixes is ``patroni.daemon``.
 """
 
 from __future__ import annotations
 
 import logging
+import os
 import queue
 import signal
 import sys
@@ -32,6 +38,8 @@ def install() -> None:
 
 
 def _end(daemon: Any, _number: int, frame: FrameType | None) -> None:
+    if not _has_started(daemon):
+        os._exit(0)
     while frame is not None and frame.f_code is _end.__code__:  # the signal came again while it was being handled
         frame = frame.f_back
     if frame is not None and frame.f_code.co_filename in TAKE_LOCKS and frame.f_code.co_name not in WAITS:
@@ -39,3 +47,8 @@ def _end(daemon: Any, _number: int, frame: FrameType | None) -> None:
         signal.setitimer(signal.ITIMER_REAL, DELAY)
     elif daemon.api_sigterm():
         sys.exit()
+
+
+def _has_started(daemon: Any) -> bool:
+    """Patroni starts its logger's thread just before its first cycle."""
+    return hasattr(daemon, "logger") and daemon.logger.ident is not None
