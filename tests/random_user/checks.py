@@ -96,6 +96,7 @@ def true_forecast(team: Team) -> Iterator[None]:
     if team.is_hibernated:
         yield
         return
+    _wait_for_pooler_rollout(team)
     started, errors, printed = team.ask(STARTED), len(team.application.errors), len(team.output)
     yield
     wait_until_healthy(team.cluster)
@@ -103,8 +104,22 @@ def true_forecast(team: Team) -> Iterator[None]:
     if not PAUSES_WRITES.search(impacts):
         assert team.ask(STARTED) == started, f"the primary restarted, but the forecast was: clients notice {impacts}"
     if impacts == "nothing":
+        _wait_for_pooler_rollout(team)
         unannounced = team.application.errors[errors:]
         assert not unannounced, f"the forecast announced no impact, but the application got: {unannounced[0]}"
+
+
+def _wait_for_pooler_rollout(team: Team) -> None:
+    """Wait until replaced pooler pods are gone. They disconnect their clients up to 40 s after the change."""
+    cluster = team.cluster
+
+    def is_complete() -> bool:
+        deployments = cluster.children("deployments", "apps/v1").values()
+        pods = [name for name in cluster.children("pods") if name.startswith(f"{cluster.name}-pooler-")]
+        return len(pods) == sum(deployment["spec"]["replicas"] for deployment in deployments)
+
+    eventually(is_complete, "the previous pooler pods are gone")
+    team.application.wait_for_write()
 
 
 @contextlib.contextmanager
