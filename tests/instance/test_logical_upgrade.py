@@ -15,7 +15,7 @@ from typing import Self
 import psycopg
 import pytest
 
-from instance.pods import DCS, INITDB, Pod, Pods, wait
+from instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
 from instance.test_disk_space import fill
 from instance.test_upgrade import (
     DEATHS,
@@ -87,6 +87,23 @@ def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:
     return bool(state["phase"] == "ready")
 
 
+def disconnect_subscriptions(pod: Pod) -> None:
+    """End their connections, as a restart of the primary does."""
+    slots = "pg_replication_slots WHERE slot_type = 'logical'"
+    wait("all are connected", lambda: pod.sql(f"SELECT bool_and(active) FROM {slots}") == "t", pod)
+    pod.sql(f"SELECT pg_terminate_backend(active_pid, {PATIENCE * 1000}) FROM {slots}")
+
+
+def interrupt_the_previous_version(pod: Pod) -> None:
+    """Disable its subscriptions and end the program that runs it. A restart of the primary can do both."""
+    logged = len(pod.log())
+    disconnect_subscriptions(pod)
+    wait("PostgreSQL gives up", lambda: "has been disabled because of an error" in pod.log()[logged:], pod)
+    for follower in pod.running("follow-upgrade"):
+        os.kill(follower, signal.SIGKILL)
+    postmaster.stop(pod.data.with_name(f"data_{SOURCE}"), gently=True)
+
+
 def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
     """Prepare the new version on both members, then switch to it. The first member is the leader."""
     first, second = made
@@ -95,6 +112,7 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
         variables = (f"PGVERSION={TARGET}", f"PGHERD_OPERATION={number}")
         pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
+    disconnect_subscriptions(first)
     assert upgrade(first, 2, "--go") == ""
     # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
     wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("check", "ready", "run"), *made)
@@ -145,6 +163,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     wait("the previous version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
     with Writer(first) as writer:
         wait("rows are written", lambda: writer.committed, first)
+        interrupt_the_previous_version(first)
         assert upgrade(first, 2, "--back") == ""
         wait("the previous version serves", lambda: serves(first, SOURCE), *made)
         previous = len(writer.committed)
@@ -168,6 +187,26 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     first.sql("INSERT INTO written DEFAULT VALUES")
     wait("the replica follows", lambda: follows(second, TARGET), *made)
     archives(first)
+    check_a_change_that_cannot_be_applied(pods, first)
+
+
+def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
+    """It ends the replication to the previous version, and a rollback that waits for it fails at once."""
+    slots = "SELECT bool_and(active) FROM pg_replication_slots WHERE slot_type = 'logical'"
+    wait("the previous version follows", lambda: pod.sql(slots) == "t", pod)
+    (follower,) = pod.running("follow-upgrade")
+    os.kill(follower, signal.SIGSTOP)
+    # No event trigger fires in this mode, so only the failing change shows that the table differs.
+    pod.sql("SET session_replication_role = replica", "ALTER TABLE written ADD more int DEFAULT 1")
+    pod.sql("INSERT INTO written DEFAULT VALUES")
+    wait("PostgreSQL gives up", lambda: pod.sql(slots) == "f", pod)
+    back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
+    wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
+    os.kill(follower, signal.SIGCONT)
+    assert back.wait(PATIENCE) == 1
+    assert "has just ended" in report(pods, pod)["message"]
+    wait("it says why", lambda: "cannot be applied" in report(pods, pod, "former-data")["state"], pod)
+    assert serves(pod, TARGET)
 
 
 def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:

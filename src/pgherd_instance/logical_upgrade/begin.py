@@ -9,7 +9,7 @@ import argparse
 import time
 
 from pgherd_instance.data import tablespaces
-from pgherd_instance.logical_upgrade import preparation
+from pgherd_instance.logical_upgrade import preparation, rollback
 from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade import checks
 from pgherd_instance.upgrade.journal import Journal
@@ -68,9 +68,14 @@ def roll_back(place: Place, store: Store, request: Journal, options: argparse.Na
     deadline = time.monotonic() + CATCH_UP_TIMEOUT
 
     def limited(_: str) -> None:
+        if rollback.read(place) is None:
+            raise checks.Refused(
+                "replication to the previous version has just ended (repeat the command to see what a rollback loses)"
+            )
         if time.monotonic() > deadline:
             raise checks.Refused("the previous version did not catch up in time")
 
-    preparation.catch_up(place, preparation.Source.here(request.source), say=limited)
+    with rollback.awaited(place):
+        preparation.catch_up(place, preparation.Source.here(request.source), limited)
     postmaster.stop(place.data.with_name(request.beside), gently=True)
     stop_the_server(place, store, request, waits=options.wait)

@@ -53,7 +53,7 @@ def complete(place: Place, entry: Journal) -> str:
             settings = subscriber.settings(place, len(databases), entry.target)
             with subscriber_server(place, origin(place, entry), reached, settings) as socket_of_new:
                 new = private_conninfo(place, socket_of_new)
-                subscriber.require_databases(new, source)
+                subscriber.Monitor(new, source, "the pod's log").check()
                 publisher.require_no_large_objects(source)
                 _await_last_change(source, len(databases))
                 subscriber.take_sequences(new, source)

@@ -118,10 +118,11 @@ def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Calla
         conninfo = private_conninfo(place, socket)
         subscriber.subscribe(conninfo, source.conninfo, position, int(target))
         _analyze(place, target, socket)
-        catch_up(place, source, conninfo, say)
+        monitor = subscriber.Monitor(conninfo, source.conninfo, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
+        catch_up(place, source, say, monitor)
         while not may_end():
             time.sleep(PAUSE)
-            catch_up(place, source, conninfo, say)
+            catch_up(place, source, say, monitor)
         publisher.require_no_large_objects(source.conninfo)
         with connected(conninfo, "postgres") as server:
             server.execute("CHECKPOINT")
@@ -218,14 +219,13 @@ def _analyze(place: Place, target: str, socket: str) -> None:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
 
 
-def catch_up(place: Place, source: Source, conninfo: str = "", say: Say = lambda _: None) -> None:
-    """Wait until the subscriber's lag is small. If its ``conninfo`` is given, also check it for errors."""
+def catch_up(place: Place, source: Source, say: Say, monitor: subscriber.Monitor | None = None) -> None:
+    """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
     while True:
-        if conninfo:
-            subscriber.check(conninfo, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
-            subscriber.require_databases(conninfo, source.conninfo)
+        if monitor:
+            monitor.check()
         behind, connected_all = publisher.behind(source.conninfo)
-        if connected_all and behind <= MAX_LAG:
+        if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return
         if not disk_space.measure(place.data.parent).has_space_for(0):
             raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")

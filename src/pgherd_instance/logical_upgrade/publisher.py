@@ -13,7 +13,8 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, LiteralString
+from datetime import datetime
+from typing import Any, LiteralString, NamedTuple
 
 import psycopg
 from psycopg import sql
@@ -49,6 +50,11 @@ BEHIND = """
 SELECT pg_catalog.max(pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), confirmed_flush_lsn))::bigint,
        pg_catalog.bool_and(active)
 FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical' AND pg_catalog.starts_with(slot_name, %s)
+"""
+POSITION = "SELECT pg_catalog.pg_current_wal_flush_lsn()::text, pg_catalog.pg_postmaster_start_time()"
+CONFIRMED = """
+SELECT FROM pg_catalog.pg_replication_slots
+WHERE pg_catalog.starts_with(slot_name, %s) AND database = %s AND confirmed_flush_lsn >= %s::pg_lsn
 """
 SCHEMA: tuple[LiteralString, ...] = (
     "CREATE SCHEMA {name}",
@@ -124,6 +130,13 @@ BATCH_SIZE = 500
 Server = psycopg.Connection[tuple[Any, ...]]
 
 
+class Position(NamedTuple):
+    """The end of the publisher's WAL at some moment, and when that server process started."""
+
+    lsn: str
+    server_start: datetime
+
+
 @contextlib.contextmanager
 def connected(conninfo: str, database: str) -> Iterator[Server]:
     """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database."""
@@ -152,7 +165,7 @@ def publish(conninfo: str, *, holds: bool) -> str:
     Every transaction that commits at or after this LSN arrives completely through the slots. With ``holds``, DDL is
     rejected. Otherwise the first DDL change is recorded (:func:`changes`).
     """
-    position = ""
+    start = ""
     for database, oid in databases(conninfo).items():
         with connected(conninfo, database) as server:
             server.execute(sql.SQL("CREATE PUBLICATION {name} FOR ALL TABLES").format(**NAMES))
@@ -160,10 +173,10 @@ def publish(conninfo: str, *, holds: bool) -> str:
                 server.execute(sql.SQL(statement).format(**NAMES))
             row = server.execute(LOGICAL_SLOT, (f"{SLOTS}{oid}",)).fetchone()
             assert row is not None
-            position = str(row[0])
+            start = str(row[0])
     with connected(conninfo, "postgres") as server:
         server.execute(FLUSHED_RECORD)
-    return position
+    return start
 
 
 def withdraw(conninfo: str) -> None:
@@ -198,6 +211,18 @@ def behind(conninfo: str) -> tuple[int, bool]:
     with connected(conninfo, "postgres") as server:
         row = server.execute(BEHIND, (SLOTS,)).fetchone()
     return (int(row[0] or 0), bool(row[1])) if row else (0, False)
+
+
+def position(conninfo: str) -> Position:
+    """Return the current position."""
+    with connected(conninfo, "postgres") as server:
+        return Position(*server.execute(POSITION).fetchall()[0])
+
+
+def is_pending(conninfo: str, database: str, target: Position) -> bool:
+    """True until the subscription of this database has confirmed all changes before ``target``."""
+    with connected(conninfo, "postgres") as server:
+        return not server.execute(CONFIRMED, (SLOTS, database, target.lsn)).rowcount
 
 
 def changes(conninfo: str) -> list[str]:

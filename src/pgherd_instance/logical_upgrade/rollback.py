@@ -13,10 +13,11 @@ regularly, and once more after the last change.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import logging
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -34,7 +35,9 @@ from pgherd_instance.upgrade.store import Store
 
 logger = logging.getLogger(__name__)
 
-PAUSE = 10.0
+PAUSE, RETRY_PAUSE = 10.0, 1.0
+AWAITED = "awaited"
+"""Marker file in the upgrade directory: the holder of the lock waits for this replication."""
 NO_WORKERS = {"max_logical_replication_workers": "0"}
 IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
 
@@ -68,17 +71,29 @@ def _file(place: Place) -> Path:
     return place.directory / lock.FOLLOWS
 
 
+@contextlib.contextmanager
+def awaited(place: Place) -> Iterator[None]:
+    """Let :func:`main` start although the caller holds the lock. It exits whenever the primary restarts."""
+    (place.directory / AWAITED).touch()
+    try:
+        yield
+    finally:
+        (place.directory / AWAITED).unlink(missing_ok=True)
+
+
 def main(_: Sequence[str]) -> int:
     """Replicate until that becomes impossible or the pod stops. Return the exit status."""
     patroni = connection.patroni()
     place, store = Place.configured(patroni), Store(patroni)
     note = read(place)
-    if note is None or lock.is_held(place.directory):
+    if note is None or _must_yield(place):
         return 0
     try:
         try:
             reason = _follow(place, store, note)
         except InstanceError as error:
+            if _must_yield(place):
+                return 0
             # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
             publisher.slots(make_conninfo(**connection.local()))
             reason = str(error)
@@ -91,6 +106,11 @@ def main(_: Sequence[str]) -> int:
     logger.warning("replication to the previous version has ended: %s", reason)
     store.report_previous_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
     return 0
+
+
+def _must_yield(place: Place) -> bool:
+    """True while another program may use the old data. A rollback stops the old server to take it over."""
+    return lock.is_held(place.directory) and not (place.directory / AWAITED).exists()
 
 
 def _follow(place: Place, store: Store, note: Note) -> str:
@@ -107,18 +127,18 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         publisher.withdraw(previous)
         subscriber.subscribe(previous, primary, note.position, int(version))
         store.report_previous_data(version, _identifier(place, note), lock.FOLLOWING)
+        monitor = subscriber.Monitor(previous, primary, "the pod's log")
         while True:
             if changes := publisher.changes(primary):
                 return changes[0]
-            subscriber.check(previous, "the pod's log")
-            subscriber.require_databases(previous, primary)
+            monitor.check()
             publisher.require_no_large_objects(primary)
             if other := _other_leader(store):
                 return other
             if not disk_space.measure(data.parent).has_space_for(0):
                 return "the volume is almost full"
             _take_sequences(previous, primary)
-            time.sleep(PAUSE)
+            time.sleep(RETRY_PAUSE if monitor.is_retrying else PAUSE)
 
 
 def _take_last_sequences(place: Place, note: Note) -> None:

@@ -27,7 +27,11 @@ SELECT 'pg_' || s.oid FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_da
 WHERE s.subname = %s AND d.datname = pg_catalog.current_database()
 """
 ADVANCE = "SELECT pg_catalog.pg_replication_origin_advance(%s, %s::pg_lsn)"
-DISABLED = "SELECT count(*) FROM pg_catalog.pg_subscription WHERE NOT subenabled"
+DISABLED = """
+SELECT d.datname FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid
+WHERE s.subname = %s AND NOT s.subenabled
+"""
+ENABLE = sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(NAME))
 END = (
     "ALTER SUBSCRIPTION {name} DISABLE",
     "ALTER SUBSCRIPTION {name} SET (slot_name = NONE)",
@@ -101,22 +105,54 @@ def subscribe(conninfo: str, source: str, position: str, version: int) -> None:
             row = server.execute(ORIGIN, (NAME,)).fetchone()
             assert row is not None
             server.execute(ADVANCE, (row[0], position))
-            server.execute(sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(NAME)))
+            server.execute(ENABLE)
 
 
-def require_databases(conninfo: str, source: str) -> None:
+def _require_databases(conninfo: str, source: str) -> None:
     """Raise InstanceError if the subscriber lacks a database. No trigger can prevent CREATE DATABASE."""
     if missing := publisher.databases(source).keys() - publisher.databases(conninfo).keys():
         names = ", ".join(sorted(missing))
         raise InstanceError(f"database {names} was created during the upgrade and is not replicated")
 
 
-def check(conninfo: str, log: str) -> None:
-    """Raise InstanceError if a change could not be applied. ``log`` says where this server's messages go."""
-    with connected(conninfo, "postgres") as server:
-        row = server.execute(DISABLED).fetchone()
-    if row is None or row[0]:
-        raise InstanceError(f"a change cannot be applied to the other version; {log} has the table and the error")
+class Monitor:
+    """Watches the subscriptions of the server at ``conninfo``. ``log`` says where that server's messages go.
+
+    PostgreSQL disables a subscription after any error, even a lost connection. So each is enabled again. The error is
+    permanent if it returns before the subscription has caught up, and the publisher has not restarted in between.
+    """
+
+    def __init__(self, conninfo: str, source: str, log: str) -> None:
+        self._conninfo, self._source, self._log = conninfo, source, log
+        self._retries: dict[str, publisher.Position] = {}
+
+    @property
+    def is_retrying(self) -> bool:
+        """True until each subscription that failed has caught up."""
+        return bool(self._retries)
+
+    def check(self) -> None:
+        """Raise InstanceError if a change cannot be applied, or if a database is not replicated."""
+        with connected(self._conninfo, "postgres") as server:
+            disabled = [str(database) for (database,) in server.execute(DISABLED, (NAME,))]
+        self._retries = {
+            database: position
+            for database, position in self._retries.items()
+            if publisher.is_pending(self._source, database, position)
+        }
+        for database in disabled:
+            self._retry(database)
+        _require_databases(self._conninfo, self._source)
+
+    def _retry(self, database: str) -> None:
+        now, previous = publisher.position(self._source), self._retries.get(database)
+        if previous is not None and previous.server_start == now.server_start:
+            raise InstanceError(
+                f"a change cannot be applied to the other version; {self._log} has the table and the error"
+            )
+        self._retries[database] = now
+        with connected(self._conninfo, database) as server:
+            server.execute(ENABLE)
 
 
 def end(conninfo: str) -> None:
