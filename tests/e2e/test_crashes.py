@@ -135,7 +135,9 @@ def test_both_die_during_a_change(machine: Platform, pair: Cluster) -> None:
         writer.progress()
         assert writer.lost() == set()
     assert sampler.two_primaries() == []
-    assert second.ask("SELECT current_user", database="foo", user="foo_user") == "foo_user"
+    # After the outages, Patroni and the Service may recover later than the cluster's status shows.
+    login = {"database": "foo", "user": "foo_user"}
+    assert eventually(lambda: second.ask("SELECT current_user", **login), "the new role can log in") == "foo_user"
 
 
 @pytest.mark.needs("faults")  # it counts the calls
