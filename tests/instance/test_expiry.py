@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -15,12 +16,14 @@ from archive.databases import place
 from archive.test_servers import MAJOR, Pod, initialise
 from google_storage import Faults, google_storage
 from pgarchive.archive import open_archive, read_contents
+from pgherd_instance.archive import archive_status
+from pgherd_instance.archive.base_backups import SOON
 from pgherd_instance.server.connection import PATRONI_YML
 
 pytestmark = pytest.mark.cluster
 
 
-def test_a_pending_backup_is_taken_once_even_if_nothing_may_be_deleted(tmp_path: Path) -> None:
+def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing_may_be_deleted(tmp_path: Path) -> None:
     with google_storage() as storage, place(MAJOR) as database:
         variables = {**storage.variables("cluster"), "BACKUP_NUM_TO_RETAIN": "2"}
         initialise(database)
@@ -40,6 +43,11 @@ def test_a_pending_backup_is_taken_once_even_if_nothing_may_be_deleted(tmp_path:
         desired.parent.mkdir()
         program = [sys.executable, "-m", "pgherd_instance", "base-backup"]
         command = [*program, "--environment", database.folder / "environment", "--next", tmp_path / "next"]
+        # A pod can start with a pending backup. That its server is not up yet is no failure.
+        desired.touch()
+        subprocess.run(command, env=environment, check=False)
+        assert archive_status.read(database.data) == {"wanted": True}
+        assert int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()
         with pod.archiver(), database.running(**pod.settings):
             for _ in range(2):
                 desired.touch()

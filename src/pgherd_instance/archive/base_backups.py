@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Any
 
 from cronsim import CronSim, CronSimError
+from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
 from pgarchive import backup, environment, numbers, proof, removal, retention, server
@@ -58,6 +59,10 @@ class Duty(Enum):
     YES = "yes"
     FALLBACK = "as fallback"
     NO = "no"
+
+
+class ServerNotReady(Exception):
+    """A backup is due while this member's server is down or starting, as after the start of its pod."""
 
 
 @dataclass(frozen=True)
@@ -101,6 +106,9 @@ def main(arguments: Sequence[str]) -> int:
         try:
             next_check = run(environment.enter(options.environment), now=options.now, request=request)
             status = 0
+        except ServerNotReady:
+            logger.info("the base backup waits until PostgreSQL accepts connections")
+            next_check = datetime.now(UTC) + SOON
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
             archive_status.record_failure(data, error, request)
@@ -115,7 +123,7 @@ def main(arguments: Sequence[str]) -> int:
 def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:
     """Take a backup if one is due on this member or was requested.
 
-    Returns the time of the next check. Raises ArchiveError.
+    Returns the time of the next check. Raises ArchiveError, or ServerNotReady unless a user waits for the result.
     """
     members = cluster_members()
     archive = open_archive(variables)
@@ -132,6 +140,8 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         request_backup(connection.data(), "the archive lacks WAL between its backups and the current data")
     at_once, began = now or bool(request) or marker.exists(), time.time()
     if plan.make or at_once:
+        if not (now or request or _server_accepts_connections()):
+            raise ServerNotReady
         try:
             with archive_status.reporting_progress(connection.data()):
                 make(archive, variables, members, full=at_once)
@@ -148,6 +158,11 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         contents = read_contents(archive)
     archive_status.record_backups(connection.data(), contents, request, settings.problem)
     return plan.next_check
+
+
+def _server_accepts_connections() -> bool:
+    """True even if it would refuse the login. The backup then fails and reports why."""
+    return pq.PGconn.ping(make_conninfo(**connection.local()).encode()) == pq.Ping.OK
 
 
 def require_archive_mode() -> None:
