@@ -172,11 +172,12 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         first.start(**following | ({"restore_command": ""} if source == "stream" else {}))
         write(second, 1, 2)
         wait_until(lambda: has_caught_up(first, second))
-        second.stop()
-        first.program("pg_ctl", "-D", first.data, "-w", "promote")
+        # The checkpoint after the promotion may remove these files.
         changed = min(file.name for file in (first.data / "pg_wal").glob("00000002????????????????"))
         leftover = f"00000001{changed[8:]}"
         assert (first.data / "pg_wal" / leftover).exists()
+        second.stop()
+        first.program("pg_ctl", "-D", first.data, "-w", "promote")
         write(first, 3, 2)
         with first.connect() as connection:
             connection.execute("CHECKPOINT")
