@@ -11,7 +11,7 @@ import time
 from pgherd_instance.data import tablespaces
 from pgherd_instance.logical_upgrade import preparation, rollback
 from pgherd_instance.server import postmaster
-from pgherd_instance.upgrade import checks
+from pgherd_instance.upgrade import checks, lock
 from pgherd_instance.upgrade.journal import Journal
 from pgherd_instance.upgrade.place import Place, remove, require_none_kept
 from pgherd_instance.upgrade.reporter import Reporter
@@ -75,7 +75,8 @@ def roll_back(place: Place, store: Store, request: Journal, options: argparse.Na
         if time.monotonic() > deadline:
             raise checks.Refused("the previous version did not catch up in time")
 
-    with rollback.awaited(place):
+    # The replication may have exited at a restart of the primary.
+    with lock.awaiting_replication(place.directory):
         preparation.catch_up(place, preparation.Source.here(request.source), limited)
     postmaster.stop(place.data.with_name(request.beside), gently=True)
     stop_the_server(place, store, request, waits=options.wait)

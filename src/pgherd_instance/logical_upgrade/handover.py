@@ -25,8 +25,7 @@ TIMEOUT = 30.0
 POLL_INTERVAL = 0.02
 PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
 MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
-POSITION = "SELECT pg_catalog.pg_current_wal_flush_lsn()::text"
-CONFIRMED = """
+CAUGHT_UP = """
 SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots
 WHERE pg_catalog.starts_with(slot_name, %s) AND confirmed_flush_lsn >= %s::pg_lsn AND active
 """
@@ -53,7 +52,7 @@ def complete(place: Place, entry: Journal) -> str:
             settings = subscriber.settings(place, len(databases), entry.target)
             with subscriber_server(place, origin(place, entry), reached, settings) as socket_of_new:
                 new = private_conninfo(place, socket_of_new)
-                subscriber.Monitor(new, source, "the pod's log").check()
+                subscriber.Monitor(new, source, "the pod's log").keep_running()
                 publisher.require_no_large_objects(source)
                 _await_last_change(source, len(databases))
                 subscriber.take_sequences(new, source)
@@ -81,11 +80,10 @@ def _await_last_change(source: str, databases: int) -> None:
             # Its changes replicate only at commit, and the client was promised that it can commit.
             raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
         server.execute(MARK)
-        row = server.execute(POSITION).fetchone()
-        assert row is not None
+        end = publisher.position(source).lsn
         deadline = time.monotonic() + TIMEOUT
         while True:
-            if server.execute(CONFIRMED, (SLOTS, row[0])).fetchone() == (databases,):
+            if server.execute(CAUGHT_UP, (SLOTS, end)).fetchone() == (databases,):
                 return
             if time.monotonic() > deadline:
                 raise InstanceError(f"timed out after {TIMEOUT:.0f} s")

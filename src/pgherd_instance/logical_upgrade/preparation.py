@@ -223,7 +223,7 @@ def catch_up(place: Place, source: Source, say: Say, monitor: subscriber.Monitor
     """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
     while True:
         if monitor:
-            monitor.check()
+            monitor.keep_running()
         behind, connected_all = publisher.behind(source.conninfo)
         if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return

@@ -13,11 +13,10 @@ regularly, and once more after the last change.
 
 from __future__ import annotations
 
-import contextlib
 import json
 import logging
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -36,8 +35,6 @@ from pgherd_instance.upgrade.store import Store
 logger = logging.getLogger(__name__)
 
 PAUSE, RETRY_PAUSE = 10.0, 1.0
-AWAITED = "awaited"
-"""Marker file in the upgrade directory: the holder of the lock waits for this replication."""
 NO_WORKERS = {"max_logical_replication_workers": "0"}
 IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
 
@@ -71,28 +68,18 @@ def _file(place: Place) -> Path:
     return place.directory / lock.FOLLOWS
 
 
-@contextlib.contextmanager
-def awaited(place: Place) -> Iterator[None]:
-    """Let :func:`main` start although the caller holds the lock. It exits whenever the primary restarts."""
-    (place.directory / AWAITED).touch()
-    try:
-        yield
-    finally:
-        (place.directory / AWAITED).unlink(missing_ok=True)
-
-
 def main(_: Sequence[str]) -> int:
     """Replicate until that becomes impossible or the pod stops. Return the exit status."""
     patroni = connection.patroni()
     place, store = Place.configured(patroni), Store(patroni)
     note = read(place)
-    if note is None or _must_yield(place):
+    if note is None or lock.excludes_replication(place.directory):
         return 0
     try:
         try:
             reason = _follow(place, store, note)
         except InstanceError as error:
-            if _must_yield(place):
+            if lock.excludes_replication(place.directory):
                 return 0
             # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
             publisher.slots(make_conninfo(**connection.local()))
@@ -106,11 +93,6 @@ def main(_: Sequence[str]) -> int:
     logger.warning("replication to the previous version has ended: %s", reason)
     store.report_previous_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
     return 0
-
-
-def _must_yield(place: Place) -> bool:
-    """True while another program may use the old data. A rollback stops the old server to take it over."""
-    return lock.is_held(place.directory) and not (place.directory / AWAITED).exists()
 
 
 def _follow(place: Place, store: Store, note: Note) -> str:
@@ -131,7 +113,7 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         while True:
             if changes := publisher.changes(primary):
                 return changes[0]
-            monitor.check()
+            monitor.keep_running()
             publisher.require_no_large_objects(primary)
             if other := _other_leader(store):
                 return other

@@ -131,8 +131,11 @@ class Monitor:
         """True until each subscription that failed has caught up."""
         return bool(self._retries)
 
-    def check(self) -> None:
-        """Raise InstanceError if a change cannot be applied, or if a database is not replicated."""
+    def keep_running(self) -> None:
+        """Enable the disabled subscriptions.
+
+        Raises InstanceError if a change cannot be applied, or if a database is not replicated.
+        """
         with connected(self._conninfo, "postgres") as server:
             disabled = [str(database) for (database,) in server.execute(DISABLED, (NAME,))]
         self._retries = {

@@ -21,6 +21,8 @@ COPY = "copy"
 """File with the name of the directory that holds a replica's copy of the new version."""
 PUBLISHED = "published"
 """File that exists while an upgrade has slots and objects in the databases."""
+AWAITED = "awaited"
+"""File that the lock holder also locks while it waits for the replication to the old version."""
 
 TRIES = 5
 """Attempts to take the lock, because :func:`is_held` holds it briefly."""
@@ -37,6 +39,19 @@ def held(directory: Path) -> Iterator[bool]:
             file.write(str(os.getpid()))
             file.flush()
         yield acquired
+
+
+@contextlib.contextmanager
+def awaiting_replication(directory: Path) -> Iterator[None]:
+    """Let the replication to the old version start although the caller holds the lock."""
+    with (directory / AWAITED).open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def excludes_replication(directory: Path) -> bool:
+    """Return True while the lock holder may use the old data. A rollback stops the old server to take it over."""
+    return is_held(directory) and not _is_locked(directory / AWAITED)
 
 
 def cancel_holder(directory: Path) -> None:
@@ -61,8 +76,12 @@ def needs_slots(directory: Path) -> bool:
 
 def is_held(directory: Path) -> bool:
     """Return True if a program is preparing an upgrade."""
+    return _is_locked(directory / "lock")
+
+
+def _is_locked(path: Path) -> bool:
     try:
-        with (directory / "lock").open() as file:
+        with path.open() as file:
             return not _take(file, fcntl.LOCK_SH)
     except OSError:
         return False
