@@ -108,11 +108,13 @@ def test_a_time_outside_the_archive_is_refused_with_the_nearest_one() -> None:
     [
         (9, "before the oldest backup. To fix: 2026-12-17T10:00:01Z"),
         (12, "a gap there. To fix: 2026-12-17T11:00:00Z"),
+        (13, "a gap there. To fix: 2026-12-17T13:20:00.200000Z"),
         (16, "after the last archived WAL. To fix: 2026-12-17T15:00:00Z"),
     ],
 )
 def test_the_nearest_time_can_be_restored_and_may_be_of_another_version(hour: int, advice: str) -> None:
-    previous = as_windows([{"start": "2026-12-17T10:00:00.4Z", "end": "2026-12-17T11:00:00.6Z"}])
+    short = {"start": "2026-12-17T13:20:00.2Z", "end": "2026-12-17T13:20:00.7Z"}
+    previous = as_windows([{"start": "2026-12-17T10:00:00.4Z", "end": "2026-12-17T11:00:00.6Z"}, short])
     current = as_windows([{"start": "2026-12-17T14:30:00.4Z", "end": "2026-12-17T15:00:00.6Z"}])
     windows = with_other_versions(current, ArchiveContent((), current, others=[ArchiveContent((), previous)]))
     with pytest.raises(PgherdError, match=advice):

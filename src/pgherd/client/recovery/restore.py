@@ -104,16 +104,20 @@ def require(timestamp: datetime, windows: Sequence[Window]) -> None:
     """Raise PgherdError with the nearest restorable time if no window covers the target."""
     if not windows:
         raise PgherdError("nothing can be restored yet: there is no base backup. To fix: pgherd backup")
-    if any(window.start <= timestamp <= window.end for window in windows):
+    if _covers(windows, timestamp):
         return
     edges = [edge for window in windows for edge in (window.start, window.end)]
     nearest = min(edges, key=lambda edge: abs(edge - timestamp)).astimezone(UTC)
-    if nearest > timestamp and nearest.microsecond:
-        # The message has whole seconds, and the time that it names must be inside the window.
-        nearest += timedelta(seconds=1)
-    fix = f"{nearest:%Y-%m-%dT%H:%M:%SZ} is the nearest restorable time"
+    # Whole seconds are easier to read, but a very short window may contain none.
+    second = nearest.replace(microsecond=0)
+    nearest = next((near for near in (second, second + timedelta(seconds=1)) if _covers(windows, near)), nearest)
+    fix = f"{nearest.isoformat().replace('+00:00', 'Z')} is the nearest restorable time"
     if timestamp > max(edges):
         reason = "that is after the last archived WAL"
     else:
         reason = "that is before the oldest backup" if timestamp < min(edges) else "the archive has a gap there"
     raise PgherdError(f"{timestamp.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ} cannot be restored: {reason}. To fix: {fix}")
+
+
+def _covers(windows: Sequence[Window], timestamp: datetime) -> bool:
+    return any(window.start <= timestamp <= window.end for window in windows)
