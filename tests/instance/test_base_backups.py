@@ -53,6 +53,11 @@ def test_a_backup_is_due_if_none_was_taken_since_the_scheduled_time() -> None:
     assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
 
 
+def test_an_interrupted_first_backup_does_not_delay_the_next_attempt() -> None:
+    now = LAST + timedelta(hours=3)
+    assert decide(contents([], range(10, 30)), now - timedelta(minutes=1), SCHEDULE, Duty.YES, now).make
+
+
 def test_the_primary_waits_for_a_replica_and_then_takes_the_backup() -> None:
     soon, late = LAST + timedelta(minutes=5), LAST + timedelta(minutes=16)
     assert not decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, soon).make

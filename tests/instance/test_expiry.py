@@ -48,6 +48,12 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
         subprocess.run(command, env=environment, check=False)
         assert archive_status.read(database.data) == {"wanted": True}
         assert int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()
+        # A server that refuses may have been restarted or promoted. Only its first refusal gets an early retry.
+        with database.running(archive_mode="off"):
+            for is_early in (True, False):
+                subprocess.run(command, env=environment, check=False)
+                assert "archive_mode is off" in archive_status.read(database.data)["unsaved"]
+                assert (int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()) == is_early
         with pod.archiver(), database.running(**pod.settings):
             for _ in range(2):
                 desired.touch()

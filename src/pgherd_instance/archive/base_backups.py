@@ -111,6 +111,8 @@ def main(arguments: Sequence[str]) -> int:
             next_check = datetime.now(UTC) + SOON
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
+            if isinstance(error, server.ServerError) and _deserves_early_retry(archive_status.read(data)):
+                next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
         if archive_status.requested(data) or (status == 0 and (data.parent / PENDING).exists()):
             # A request that arrived during this backup needs another one.
@@ -118,6 +120,14 @@ def main(arguments: Sequence[str]) -> int:
         if options.next:
             options.next.write_text(str(int(next_check.timestamp())))
         return status
+
+
+def _deserves_early_retry(status: Mapping[str, Any]) -> bool:
+    """True at the first failure of a backup without which the present cannot be restored.
+
+    A restart or a promotion may have interrupted it.
+    """
+    return "unsaved" not in status and ("wanted" in status or "backup" not in status)
 
 
 def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:
@@ -238,7 +248,8 @@ def decide(contents: Contents, last_write: datetime | None, schedule: str, duty:
     # Ignore backups dated in the future. A wrong clock must not suspend backups until that date.
     if any(due <= backup.started <= now + GRACE_PERIOD for backup in contents.backups):
         return Plan(False, following)
-    is_running = last_write is not None and now - last_write < GRACE_PERIOD
+    # Only the primary takes the first backup. If it finds an unfinished one, a restart has interrupted that.
+    is_running = bool(contents.backups) and last_write is not None and now - last_write < GRACE_PERIOD
     if not is_running and (duty is Duty.YES or (duty is Duty.FALLBACK and now - due > GRACE_PERIOD)):
         return Plan(True, following)
     return Plan(False, min(following, now + (GRACE_PERIOD if contents.backups else SOON)))
