@@ -10,13 +10,14 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from instance.gate import Gate
 from kubeservers import own_kubernetes
 from localkube.cluster import Cluster
+from localkube.faults import Faults
 
 HOST = "127.0.0.1"
 START_SECONDS = 180
@@ -27,7 +28,7 @@ class ApiServer:
     """An API server for pods. ``kubeconfig`` is world-readable and has the context ``context``.
 
     ``loopback`` is true if the server accepts loopback addresses in Endpoints, which Kubernetes refuses. Inside the
-    ``away`` block, the server is unreachable through the kubeconfig.
+    ``away`` block, the server is unreachable through the kubeconfig. Only localkube obeys ``faults``.
     """
 
     url: str
@@ -36,6 +37,7 @@ class ApiServer:
     context: str
     loopback: bool
     away: Callable[[], AbstractContextManager[None]] = nullcontext
+    faults: Faults = field(default_factory=Faults)
 
     def call(self, method: str, path: str, body: object = None) -> dict[str, Any]:
         """Raises urllib.error.HTTPError."""
@@ -84,7 +86,8 @@ def localkube(folder: Path) -> Iterator[ApiServer]:
     try:
         kubeconfig = folder / "kubeconfig"
         kubeconfig.write_text(cluster.kubeconfig().replace(f":{port}", f":{gate.port}"))
-        yield ApiServer(cluster.base_url, cluster.accounts.admin, kubeconfig, "localkube", loopback=True, away=away)
+        url, token = cluster.base_url, cluster.accounts.admin
+        yield ApiServer(url, token, kubeconfig, "localkube", loopback=True, away=away, faults=cluster.faults)
     finally:
         run(gate.close())
         run(cluster.stop())

@@ -190,6 +190,19 @@ def _conninfo(pod: Pod) -> str:
     return f"host={pod.root}/run/postgresql port=5432 user=postgres dbname=postgres"
 
 
+@pytest.mark.parametrize("resource", ["configmaps", "endpoints"])
+def test_a_member_takes_the_initialize_key_but_gets_no_answer(pods: Pods, resource: str) -> None:
+    """Patroni's retry meets a conflict. Without our patch, the member would wait for itself forever."""
+    variables = {"KUBERNETES_USE_CONFIGMAPS": "true"} if resource == "configmaps" else {}
+    pod = pods.make(f"unsure{resource}-0", 18, **variables)
+    pods.api.faults.add("cut-after", verb="create", resource=resource)
+    pod.start()
+    wait("the bootstrap is at its end", lambda: "initialized a new cluster" in pod.log(), pod)
+    assert "failed to acquire initialize lock" in pod.log()
+    config = pods.api.call("GET", f"{resource}/unsure{resource}-config")
+    assert config["metadata"]["annotations"].keys() == {"initialize", "config"}
+
+
 def test_the_api_is_unreachable_during_a_bootstrap(pods: Pods) -> None:
     """Without our patch, Patroni would demote the new primary."""
     pod = pods.make("early-0", 18)

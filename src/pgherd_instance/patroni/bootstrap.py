@@ -10,6 +10,9 @@ result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, a
 (:mod:`pgherd_instance.data.new_data`). It never releases another member's key: a second bootstrap would replace a
 cluster that already has clients with an empty one.
 
+**An answer is lost.** A member may take the key without learning that it did, and then waits for itself. So in
+Kubernetes, the same write names the member in the annotation :data:`OWNER`. This does not work with etcd as the DCS.
+
 **The pod is slow.** Patroni creates its roles in a session with a statement timeout of two seconds. If that expires, it
 discards the data, which for a clone may have taken hours to restore. It also logs the password.
 
@@ -26,6 +29,7 @@ from typing import Any
 
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 import psycopg
+from patroni.dcs.kubernetes import Kubernetes
 from patroni.exceptions import PostgresException
 from patroni.ha import Ha
 from patroni.postgresql import Postgresql
@@ -34,7 +38,12 @@ from patroni.postgresql.bootstrap import Bootstrap
 from pgherd_instance.data import new_data
 from pgherd_instance.main import backup_timer
 
+KEY = "initialize"
+OWNER = "pgherd.io/bootstrapped-by"
+"""Annotation of Patroni's configuration object. It exists only while the key has no value."""
+
 _create_role = Bootstrap.create_or_update_role
+_write_config = Kubernetes.patch_or_create_config
 
 
 def install() -> None:
@@ -48,6 +57,11 @@ def install() -> None:
 
     def bootstrap_again(self: Any) -> Any:
         note = new_data.bootstrap_marker(Path(self.state_handler.data_dir))
+        if (version := version_of_own_key(self)) and not is_bootstrapped_elsewhere(self):
+            # The version protects another member's key, if this member's copy of the object is outdated.
+            self.dcs.patch_or_create_config({KEY: None}, version)
+            note.unlink(missing_ok=True)
+            return "releasing the initialize key of an interrupted bootstrap"
         if note.exists() and not is_bootstrapped_elsewhere(self):
             if self.cluster.is_unlocked() and self.cluster.initialize == "" and not self.dcs.cancel_initialization():
                 return "could not release the initialize key of the interrupted bootstrap yet"
@@ -66,8 +80,24 @@ def install() -> None:
     Ha._handle_dcs_error = handle_unless_bootstrapping
     Ha.bootstrap = bootstrap_again
     Ha.cancel_initialization = give_up
+    Kubernetes.patch_or_create_config = write_config
     Postgresql.initdb = initdb
     Bootstrap.create_or_update_role = create_role
+
+
+def write_config(self: Any, annotations: dict[str, Any], *arguments: Any, **options: Any) -> bool:
+    """Write the annotations as Patroni does, and keep :data:`OWNER` in step with the key."""
+    if KEY in annotations:
+        annotations = {**annotations, OWNER: self._name if annotations[KEY] == "" else None}
+    return bool(_write_config(self, annotations, *arguments, **options))
+
+
+def version_of_own_key(ha: Any) -> str | None:
+    """Return the configuration object's resource version if this member holds the key, and no member leads."""
+    config = ha.dcs._kinds.get(ha.dcs.config_path) if isinstance(ha.dcs, Kubernetes) else None
+    annotations = (config and config.metadata.annotations) or {}
+    is_own = annotations.get(KEY) == "" and annotations.get(OWNER) == ha.state_handler.name
+    return str(config.metadata.resource_version) if config and is_own and ha.cluster.is_unlocked() else None
 
 
 def is_bootstrapped_elsewhere(ha: Any) -> bool:
