@@ -126,8 +126,11 @@ class Listener:
         :raises OSError: the address or port cannot be listened on.
         """
         self.targets = targets
-        for session in [session for session in self.sessions if session.target not in (*targets, *unready)]:
-            if session.other is None or session.target is None or session.target[0] not in draining:
+        for session in list(self.sessions):
+            # A new session has no target yet, and will choose among these.
+            if session.target is None or session.target in (*targets, *unready):
+                continue
+            if session.other is None or session.target[0] not in draining:
                 session.cut()
         if targets and not self._server:
             loop = asyncio.get_running_loop()
