@@ -8,6 +8,7 @@ import os
 import secrets
 import shutil
 import signal
+import socket
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -113,8 +114,7 @@ def platform(
     port = free_port(address)
     images = home / "images.yaml"
     images.write_text(yaml.safe_dump({"images": _images()}))
-    # Room for some hundred clusters with two services each.
-    network = f"127.{2 + secrets.randbelow(250)}.{16 * secrets.randbelow(16)}.0/20"
+    network, reservation = _reserve_network()
     serve = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--cache", str(binaries(18).parents[1])]
     serve += ["--address", address, "--port", str(port)]
     serve += ["--config", str(images), "--network", network, "--audit-log", str(home / "audit.log")]
@@ -140,10 +140,21 @@ def platform(
         operator.stop()
         localkube.stop(signal.SIGUSR1)
         _end_leftovers(home)
+        reservation.close()
         for claim in (home / "claims").glob("*"):
             limited_volumes.remove(claim)
         if not os.environ.get("PGHERD_KEEP"):
             shutil.rmtree(home, ignore_errors=True)
+
+
+def _reserve_network() -> tuple[str, socket.socket]:
+    """Return addresses for some hundred clusters, and a socket that keeps other platforms from choosing them."""
+    reservation = socket.socket(socket.AF_UNIX)
+    while True:
+        network = f"127.{2 + secrets.randbelow(250)}.{16 * secrets.randbelow(16)}.0/20"
+        with contextlib.suppress(OSError):
+            reservation.bind(f"\0pgherd-tests {network}")
+            return network, reservation
 
 
 def _account(
