@@ -209,6 +209,25 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     assert serves(pod, TARGET)
 
 
+def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods) -> None:
+    """Another member drops it while it leads. PostgreSQL 18 then skips all changes, and the slots still advance."""
+    (pod,) = cluster(pods, "dropped", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    assert upgrade(pod, 1, "--logical") == ""
+    wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    (follower,) = pod.running("follow-upgrade")
+    os.kill(follower, signal.SIGSTOP)
+    pod.sql("DROP PUBLICATION pgherd_upgrade")
+    pod.sql("INSERT INTO before VALUES (0, 'skipped')")
+    upgrade(pod, 1, "--back")
+    os.kill(follower, signal.SIGKILL)
+    wait("a version serves", lambda: report(pods, pod)["phase"] in ("done", "failed") and pod.is_primary(), pod)
+    assert pod.sql("SELECT count(*) FROM before WHERE id = 0") == "1"
+    assert "publication was dropped" in report(pods, pod)["message"]
+    wait("it says why", lambda: "publication was dropped" in report(pods, pod, "former-data")["state"], pod)
+
+
 def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
     """DDL is rejected during the preparation. Afterwards it works again, and no slot retains WAL."""
     (pod,) = cluster(pods, "dies", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))

@@ -53,7 +53,7 @@ def complete(place: Place, entry: Journal) -> str:
             with subscriber_server(place, origin(place, entry), reached, settings) as socket_of_new:
                 new = private_conninfo(place, socket_of_new)
                 subscriber.Monitor(new, source, "the pod's log").keep_running()
-                publisher.require_no_large_objects(source)
+                publisher.require_complete(source)
                 _await_last_change(source, len(databases))
                 subscriber.take_sequences(new, source)
                 subscriber.end(new)

@@ -123,7 +123,7 @@ def _prepare(place: Place, source: Source, target: str, say: Say, may_end: Calla
         while not may_end():
             time.sleep(PAUSE)
             catch_up(place, source, say, monitor)
-        publisher.require_no_large_objects(source.conninfo)
+        publisher.require_complete(source.conninfo)
         with connected(conninfo, "postgres") as server:
             server.execute("CHECKPOINT")
 

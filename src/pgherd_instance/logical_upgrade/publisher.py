@@ -119,6 +119,9 @@ ABANDONED = """
 SELECT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = %s) AND NOT EXISTS (
   SELECT FROM pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name, %s))
 """
+IS_PUBLISHED = """
+SELECT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = %s) AND pg_catalog.to_regclass(%s) IS NOT NULL
+"""
 NAMES = {"name": sql.Identifier(NAME), "drop": sql.Identifier(f"{NAME}_drop"), "text": sql.Literal(SLOTS)}
 SEQUENCES = """
 SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
@@ -163,7 +166,7 @@ def publish(conninfo: str, *, holds: bool) -> str:
     """Publish all tables of all databases, and return the LSN at which replication begins.
 
     Every transaction that commits at or after this LSN arrives completely through the slots. With ``holds``, DDL is
-    rejected. Otherwise the first DDL change is recorded (:func:`changes`).
+    rejected. Otherwise the first DDL change is recorded (:func:`require_complete`).
     """
     start = ""
     for database, oid in databases(conninfo).items():
@@ -225,18 +228,21 @@ def is_pending(conninfo: str, database: str, target: Position) -> bool:
         return not server.execute(CONFIRMED, (SLOTS, database, target.lsn)).rowcount
 
 
-def changes(conninfo: str) -> list[str]:
-    """Return the first recorded DDL change of each database."""
-    noted = []
-    for database in slots(conninfo):
+def require_complete(conninfo: str) -> None:
+    """Raise InstanceError if the slots do not deliver every change.
+
+    Without the publication, PostgreSQL 18 skips the changes and reports no error. Another member drops it when it is
+    promoted, and this one may lead again soon. Large objects are not replicated, and no trigger can prevent them.
+    """
+    published = slots(conninfo)
+    if not published:
+        raise InstanceError("the replication slots were dropped")
+    for database in published:
         with connected(conninfo, database) as server:
-            rows = server.execute(sql.SQL("SELECT change FROM {name}.changes").format(**NAMES)).fetchall()
-            noted += [f"{change} in database {database}" for (change,) in rows]
-    return noted
-
-
-def require_no_large_objects(conninfo: str) -> None:
-    """Raise InstanceError if a database has large objects. They are not replicated, and no trigger can prevent them."""
+            if server.execute(IS_PUBLISHED, (NAME, f"{NAME}.changes")).fetchone() != (True,):
+                raise InstanceError(f"the publication was dropped in database {database}, as after a failover")
+            if row := server.execute(sql.SQL("SELECT change FROM {name}.changes").format(**NAMES)).fetchone():
+                raise InstanceError(f"{row[0]} in database {database}")
     for database in databases(conninfo):
         with connected(conninfo, database) as server:
             if server.execute(LARGE_OBJECTS).fetchone() == (True,):

@@ -102,6 +102,7 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         return other
     if not _accepts_writes(primary):
         raise psycopg.OperationalError("the server is being promoted")
+    publisher.require_complete(primary)
     version = major_of(data)
     settings = subscriber.settings(place, len(publisher.slots(primary)), version)
     with subscriber_server(place, data, as_superuser(place), settings) as socket:
@@ -111,10 +112,8 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         store.report_previous_data(version, _identifier(place, note), lock.FOLLOWING)
         monitor = subscriber.Monitor(previous, primary, "the pod's log")
         while True:
-            if changes := publisher.changes(primary):
-                return changes[0]
+            publisher.require_complete(primary)
             monitor.keep_running()
-            publisher.require_no_large_objects(primary)
             if other := _other_leader(store):
                 return other
             if not disk_space.measure(data.parent).has_space_for(0):
