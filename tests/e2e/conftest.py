@@ -124,8 +124,16 @@ def _wait_for_deletion(place: Platform, cluster: Cluster) -> None:
     try:
         eventually(lambda: place.api.find(cluster.path) is None, f"{cluster.name} is deleted")
     except AssertionError as error:
-        pods = {name: (pod["metadata"].get("deletionTimestamp"), pod["status"]) for name, pod in cluster.pods().items()}
-        raise AssertionError("\n".join([f"{error}\n{pods}", *(text for _, text in _log_tails(place))])) from None
+        pods = [_describe_pod(place, cluster, name) for name in cluster.pods()]
+        raise AssertionError("\n".join([str(error), *pods, *(text for _, text in _log_tails(place))])) from None
+
+
+def _describe_pod(place: Platform, cluster: Cluster, name: str) -> str:
+    """Return the status, the processes and the end of the log of a member that does not stop."""
+    path = f"{cluster.core}/pods/{name}"
+    processes = place.pids(name) if "processes" in offered() else {}
+    log = place.api.stream(f"{path}/log?container=postgres&tailLines={LOG_TAIL}")
+    return f"{name}: {place.api.get(path)['status']}\n{processes}\n{log}"
 
 
 @pytest.fixture
