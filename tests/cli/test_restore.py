@@ -7,6 +7,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from pgherd.cli.backups import remarks
+from pgherd.cli.restore_in_place import require_current_version
 from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows
 from pgherd.client.recovery.lost_database import longer, renamed
@@ -120,6 +121,15 @@ def test_the_nearest_time_can_be_restored_and_may_be_of_another_version(hour: in
     with pytest.raises(PgherdError, match=advice):
         require(TARGET_TIME.replace(hour=hour, minute=0), windows)
     require(datetime.fromisoformat(advice.split()[-1]), windows)
+
+
+@pytest.mark.parametrize(("backups", "current"), [([{"serverVersion": 170011}], "17"), ([], "its current version")])
+def test_a_time_of_another_version_is_refused_in_place_even_before_the_first_backup(backups, current) -> None:
+    other = ArchiveContent([{"serverVersion": 180006}], [Window(TARGET_TIME, TARGET_TIME + timedelta(hours=1))])
+    content = ArchiveContent(backups, (), others=[other])
+    with pytest.raises(PgherdError, match=f"ran PostgreSQL 18, not {current}. To fix: .* without --in-place"):
+        require_current_version(content, "acid-shop", TARGET_TIME)
+    require_current_version(content, "acid-shop", TARGET_TIME - timedelta(hours=1))
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, follow
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests
-from pgherd.client.recovery.archive import archive_content
+from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
@@ -30,7 +30,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
     timestamp = read_time(at)
     async with invocation.session() as session:
         source = await find(session, name)
-        await _require_current_version(session, name, timestamp)
+        require_current_version(await archive_content(session, name), name, timestamp)
         require(timestamp, await restorable_with(session, name, timestamp))
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}
         check = requests.operation_manifest(session, name, "Restore", {**arguments, "check": "true"})
@@ -70,9 +70,10 @@ async def _has_primary(session: Session, name: str) -> bool:
     return leader is not None and leader.healthy
 
 
-async def _require_current_version(session: Session, name: str, timestamp: datetime) -> None:
+def require_current_version(now: ArchiveContent, name: str, timestamp: datetime) -> None:
     """Raise PgherdError for a time before an upgrade or before a rollback, which the current archive lacks."""
-    now = await archive_content(session, name)
-    if (then := now.at(timestamp)) is not now and now.major:
+    if (then := now.at(timestamp)) is not now:
+        # The version is unknown until the current archive has its first backup.
+        current = now.major or "its current version"
         fix = "restore it to a new cluster, without --in-place"
-        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, not {now.major}. To fix: {fix}")
+        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, not {current}. To fix: {fix}")
