@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import secrets
 import shutil
@@ -17,6 +16,7 @@ from typing import Any, ClassVar
 
 import yaml
 
+import orphans
 from api_client import Api, eventually
 from localkube.node import limited_volumes, processes
 from localkube.node.volumes import claim_directory
@@ -106,8 +106,7 @@ def platform(
     configuration: Mapping[str, Any], rights: Callable[..., Granted] = render, *, limited: bool = False
 ) -> Iterator[LocalkubePlatform]:
     """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
-    # Adopt the pods of a killed localkube, so that they do not remain as zombies.
-    ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)
+    orphans.adopt()
     home = scratch_folder("pgh-", disk="/var/tmp")
     home.chmod(0o755)
     address = "127.0.0.1"

@@ -224,7 +224,7 @@ class Pod:
 
 
 def reap(pids: Iterable[int]) -> bool:
-    """Reap orphans as init does. They are our children if an end-to-end test made this process a subreaper.
+    """Reap orphans as init does. They are our children if an earlier test called :func:`orphans.adopt`.
 
     Patroni treats a zombie postmaster as running and would wait for it forever.
     """

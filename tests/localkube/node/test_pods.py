@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import orphans
 from local_machine import EVERY_WAY, LocalMachine, all_of, local_machine
 from localkube.api import LogOptions, Status
 from localkube.node import processes
@@ -311,6 +312,23 @@ async def test_exec(namespaces: bool) -> None:
         await machine.until("it runs", lambda: any("4242" in line for line in command_lines(machine, "p")))
         await session.kill()
         await machine.until("it is gone", lambda: not any("4242" in line for line in command_lines(machine, "p")))
+
+
+async def test_a_pod_stops_after_an_exec_command_was_killed() -> None:
+    orphans.adopt()
+    async with local_machine() as machine:
+        script = "trap 'exit 0' TERM; echo up; while :; do sleep 0.1; done"
+        machine.make_pod("p", script, spec={"terminationGracePeriodSeconds": 3600})
+        await machine.logged("p", "up")
+        session = await machine.agent.exec("default", "p", "c", ["cat"], tty=False, stdin=True)
+        await session.write(b"in\n")
+        assert await anext(session.stdout()) == b"in\n"
+        # Otherwise nsenter may still reap the command, depending on which of them dies first.
+        processes.send(parent := session.process.pid, signal.SIGSTOP)
+        await machine.until("nsenter is suspended", lambda: processes.state_and_parent(parent)[0] == "T")
+        await session.kill()
+        machine.api.delete("pods", "default", "p")
+        await machine.until("the pod is gone", lambda: not machine.api.list("pods"))
 
 
 def command_lines(machine: LocalMachine, pod: str) -> list[str]:
