@@ -11,7 +11,7 @@ import threading
 import time
 from pathlib import Path
 
-from localkube.node.reaper import PR_SET_CHILD_SUBREAPER
+from localkube.node.reaper import PR_SET_CHILD_SUBREAPER, children
 
 INTERVAL = 0.5
 
@@ -29,10 +29,8 @@ def adopt() -> None:
 
 def _reap_forever() -> None:
     own_depth = _namespace_depth(os.getpid())
-    # The kernel gives orphans to the main thread.
-    children = Path(f"/proc/self/task/{os.getpid()}/children")
     while True:
-        for pid in map(int, children.read_text().split()):
+        for pid in children():
             with contextlib.suppress(OSError):  # it was reaped meanwhile
                 # The exit code of any other child may belong to a Popen object.
                 if _namespace_depth(pid) > own_depth:
