@@ -81,13 +81,17 @@ def _roll_back(team: Team) -> int:
 
 @operation(can_roll_back, weight=6)
 def back(team: Team) -> None:
-    if (version := _roll_back(team)) != team.version:
+    version = _roll_back(team)
+    if was_upgrade := version != team.version:
         team.set(f"postgresql.version={version}")
-        wait_until_healthy(team.cluster)
-        before_rollback = timestamp(team.history[-1].time)
-        refused(team, "restore", team.name, "--in-place", "--at", before_rollback, fix="without --in-place")
     wait_until_healthy(team.cluster)
-    _restore_to_new_cluster(team, team.history[-1])
+    if team.source != CHECKOUT:
+        return  # The release cannot restore across a rollback. That failure would hide those of later steps.
+    before_rollback = team.history[-1]
+    if was_upgrade:
+        at = timestamp(before_rollback.time)
+        refused(team, "restore", team.name, "--in-place", "--at", at, fix="without --in-place")
+    _restore_to_new_cluster(team, before_rollback)
 
 
 @operation(with_previous_data, weight=5)
