@@ -115,7 +115,8 @@ def _wait(
             if not asked:
                 reason = termination_log.read()
                 logger.error("Patroni exited unexpectedly with status %d%s", status, f". {reason}" if reason else "")
-            return status, asked
+            # No later signal would stop a main program that starts again, because the node sends only one.
+            return 0 if asked and status == reexec.OTHER_DATA else status, asked
         time_left = deadline.get() - watchdog.now()
         if time_left <= 0:
             logger.error("Patroni did not renew the leader lock in time; stopping PostgreSQL before a failover")

@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from pgherd_instance.main import reexec
+
 PATIENCE = 120
 SUPERVISOR = """
 import sys
@@ -75,6 +77,15 @@ def test_a_stop_signal_reaches_patroni_as_sigterm(tmp_path: Path, number: int) -
         assert process.wait(PATIENCE) == 0
         assert wait_for(tmp_path / "told") == "term"
         assert not is_alive(int(wait_for(tmp_path / "orphan")))
+
+
+def test_a_stop_signal_overrides_patronis_request_for_other_data(tmp_path: Path) -> None:
+    """With this status the pod would start again, and run until its grace period ends."""
+    script = f"trap 'exit {reexec.OTHER_DATA}' TERM; echo up > up; while :; do sleep 0.02; done"
+    with supervised(tmp_path, script) as process:
+        wait_for(tmp_path / "up")
+        process.terminate()
+        assert process.wait(PATIENCE) == 0
 
 
 def test_sighup_is_forwarded(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ import sys
 import time
 from queue import Queue
 from threading import Thread, current_thread
+from types import SimpleNamespace
 
 from pgherd_instance.patroni import termination
 
@@ -23,6 +24,10 @@ def test_no_lock_stays_taken() -> None:
 
 def test_a_signal_during_the_start_leaves_no_waiting_threads() -> None:
     assert in_new_process("while_starting") == (0, "", "")
+
+
+def test_a_signal_during_a_cycle_without_data_is_not_a_request_for_other_data() -> None:
+    assert in_new_process("while_without_data") == (0, "", "")
 
 
 def in_new_process(scenario: str) -> tuple[int, str, str]:
@@ -48,6 +53,26 @@ def while_starting() -> None:
 
     Daemon({}, PatroniLogger())
     InterruptedPool(max_workers=2)
+    sys.exit("the signal was ignored")
+
+
+def while_without_data() -> None:
+    """The cluster has a system identifier, and the new member has none yet."""
+    import patroni.postgresql  # noqa: F401 - Patroni's circular imports need this one first
+    from patroni.daemon import AbstractPatroniDaemon
+    from patroni.ha import Ha
+
+    from pgherd_instance.patroni import upgrades
+
+    class Daemon(AbstractPatroniDaemon):
+        _run_cycle = _shutdown = None
+
+    ha = Ha.__new__(Ha)
+    ha.cluster, ha.state_handler = SimpleNamespace(initialize="7723835269219377190"), SimpleNamespace(sysid="")
+    Ha._run_cycle = lambda _: signal.raise_signal(signal.SIGTERM)
+    upgrades.install()
+    Daemon({}, current_thread())
+    ha._run_cycle()
     sys.exit("the signal was ignored")
 
 

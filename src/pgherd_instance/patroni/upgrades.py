@@ -37,8 +37,9 @@ def _exit_on_identifier_mismatch() -> None:
     def run_cycle(self: Any) -> Any:
         try:
             return cycle(self)
-        except SystemExit:
-            if has_other_data(self):
+        except SystemExit as end:
+            # SIGTERM also raises this, without a status. A member that has no data yet must then stop, not restart.
+            if end.code and has_other_data(self):
                 raise SystemExit(OTHER_DATA) from None
             raise
 
