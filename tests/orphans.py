@@ -20,8 +20,8 @@ INTERVAL = 0.5
 def adopt() -> None:
     """Adopt the orphans of all descendants, and reap those that ran in a pod.
 
-    When localkube kills an ``exec`` command, it also kills ``nsenter``, the command's parent outside the pod. The pod's
-    PID namespace cannot end until the command's new parent has reaped it.
+    A test that kills a pod's processes also kills ``nsenter``, the parent of an ``exec`` command outside the pod. The
+    pod's PID namespace cannot end until the command's new parent has reaped it.
     """
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     threading.Thread(target=_reap_forever, daemon=True).start()

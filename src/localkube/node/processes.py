@@ -35,6 +35,14 @@ def state_and_parent(pid: int) -> tuple[str, int]:
     return fields[0], int(fields[1])
 
 
+def name_of(pid: int) -> str:
+    """Return the name of the program; empty if there is no such process."""
+    try:
+        return Path(f"/proc/{pid}/comm").read_text(errors="replace").strip()
+    except OSError:
+        return ""
+
+
 def environment_of(pid: int) -> dict[str, str]:
     """Return the initial environment; empty if the process has exited, is another user's, or overwrote it."""
     try:

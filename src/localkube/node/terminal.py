@@ -13,6 +13,7 @@ import termios
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from localkube.node import processes
 from localkube.node.sandbox import Sandbox
 
 BLOCK = 32768
@@ -96,9 +97,21 @@ class Command:
             # The kernel sends SIGHUP to the session whose controlling terminal this is.
             os.close(self.terminal)
             self.terminal = -1
+        await self._end_nsenter()
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         await self.wait()
+
+    async def _end_nsenter(self) -> None:
+        """Kill the command first, so that ``nsenter`` reaps it.
+
+        Otherwise it goes to the machine's PID 1. If that reaps no orphans, the pod's PID namespace can never end.
+        """
+        parent = self.process.pid
+        if processes.name_of(parent) == "nsenter" and (command := processes.first_child(parent, 1)):
+            processes.send(command, signal.SIGKILL)
+            processes.send(parent, signal.SIGCONT)  # it suspends itself when the command is suspended
+            await processes.ended(parent)
 
 
 async def start(argv: Sequence[str], environment: Mapping[str, str], *, stdin: bool) -> Command:

@@ -326,7 +326,9 @@ async def test_a_pod_stops_after_an_exec_command_was_killed() -> None:
         # Otherwise nsenter may still reap the command, depending on which of them dies first.
         processes.send(parent := session.process.pid, signal.SIGSTOP)
         await machine.until("nsenter is suspended", lambda: processes.state_and_parent(parent)[0] == "T")
+        command = processes.first_child(parent, 1)
         await session.kill()
+        assert processes.state_and_parent(command) == ("", 0), "the command was left to the machine's PID 1"
         machine.api.delete("pods", "default", "p")
         await machine.until("the pod is gone", lambda: not machine.api.list("pods"))
 
