@@ -37,6 +37,9 @@ class Window:
     start_lsn: str = ""
     end_lsn: str = ""
 
+    def covers(self, timestamp: datetime) -> bool:
+        return self.start <= timestamp <= self.end
+
 
 @dataclass(frozen=True)
 class ArchiveContent:
@@ -58,7 +61,7 @@ class ArchiveContent:
         return max((int(backup.get("serverVersion") or 0) // 10000 for backup in self.backups), default=0)
 
     def covers(self, timestamp: datetime) -> bool:
-        return any(window.start <= timestamp <= window.end for window in self.windows or ())
+        return any(window.covers(timestamp) for window in self.windows or ())
 
     def at(self, timestamp: datetime) -> ArchiveContent:
         """Return the archive with the data of that time, or this one if none has it.

@@ -120,4 +120,4 @@ def require(timestamp: datetime, windows: Sequence[Window]) -> None:
 
 
 def _covers(windows: Sequence[Window], timestamp: datetime) -> bool:
-    return any(window.start <= timestamp <= window.end for window in windows)
+    return any(window.covers(timestamp) for window in windows)
