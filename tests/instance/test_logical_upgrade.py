@@ -42,6 +42,7 @@ from postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
+STARTED = "SELECT pg_postmaster_start_time()"
 CONFIGURATION = {
     "postgresql": {},
     "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "postgresql": {"parameters": {"wal_level": "logical"}}}},
@@ -209,22 +210,33 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     assert serves(pod, TARGET)
 
 
-def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods) -> None:
+@pytest.mark.parametrize("when", ["before", pytest.param("during", marks=pytest.mark.long)])
+def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, when: str) -> None:
     """Another member drops it while it leads. PostgreSQL 18 then skips all changes, and the slots still advance."""
-    (pod,) = cluster(pods, "dropped", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod,) = cluster(pods, f"dropped-{when}", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
     pod.sql("DROP TABLE scratch")
     assert upgrade(pod, 1, "--logical") == ""
     wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
     wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
     (follower,) = pod.running("follow-upgrade")
     os.kill(follower, signal.SIGSTOP)
-    pod.sql("DROP PUBLICATION pgherd_upgrade")
-    pod.sql("INSERT INTO before VALUES (0, 'skipped')")
-    upgrade(pod, 1, "--back")
+    started = pod.sql(STARTED)
+    skip_a_row = ("DROP PUBLICATION pgherd_upgrade", "INSERT INTO before VALUES (0, 'skipped')")
+    if when == "before":
+        pod.sql(*skip_a_row)
+        upgrade(pod, 1, "--back")
+    else:
+        back = pod.begin("python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--back", "--wait")
+        wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
+        pod.sql(*skip_a_row)
+        pod.run("touch", str(pod.data.with_name("upgrade") / HELD))
+        back.wait(PATIENCE)
     os.kill(follower, signal.SIGKILL)
     wait("a version serves", lambda: report(pods, pod)["phase"] in ("done", "failed") and pod.is_primary(), pod)
     assert pod.sql("SELECT count(*) FROM before WHERE id = 0") == "1"
     assert "publication was dropped" in report(pods, pod)["message"]
+    was_stopped = pod.sql(STARTED) != started
+    assert was_stopped == (when == "during")
     wait("it says why", lambda: "publication was dropped" in report(pods, pod, "former-data")["state"], pod)
 
 

@@ -9,7 +9,7 @@ import argparse
 import time
 
 from pgherd_instance.data import tablespaces
-from pgherd_instance.logical_upgrade import preparation, rollback
+from pgherd_instance.logical_upgrade import preparation, publisher, rollback
 from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade import checks, lock
 from pgherd_instance.upgrade.journal import Journal
@@ -75,8 +75,11 @@ def roll_back(place: Place, store: Store, request: Journal, options: argparse.Na
         if time.monotonic() > deadline:
             raise checks.Refused("the previous version did not catch up in time")
 
+    source = preparation.Source.here(request.source)
     # The replication may have exited at a restart of the primary.
     with lock.awaiting_replication(place.directory):
-        preparation.catch_up(place, preparation.Source.here(request.source), limited)
+        preparation.catch_up(place, source, limited)
+    # The handover checks this again, but by then the clients are disconnected.
+    publisher.require_complete(source.conninfo)
     postmaster.stop(place.data.with_name(request.beside), gently=True)
     stop_the_server(place, store, request, waits=options.wait)
