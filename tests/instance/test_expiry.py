@@ -67,3 +67,6 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
             subprocess.run(command, env=environment, check=True)
             assert not desired.exists()
         assert len(read_contents(open_archive(variables)).backups) == 3
+        # No backup is due, but a server that is down cannot be checked for a gap in its archive.
+        subprocess.run(command, env=environment, check=True)
+        assert int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()

@@ -94,7 +94,8 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--now", action="store_true", help="take a full backup on this member now")
     options, _ = parser.parse_known_args(arguments)
     os.nice(5)
-    with options.environment.with_suffix(".lock").open("w") as lock:
+    # The file is opened first, so that a promotion that removes it during this run causes another run.
+    with options.environment.with_suffix(".lock").open("w") as lock, open(options.next or os.devnull, "a") as note:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -118,7 +119,8 @@ def main(arguments: Sequence[str]) -> int:
             # A request that arrived during this backup needs another one.
             next_check = datetime.now(UTC)
         if options.next:
-            options.next.write_text(str(int(next_check.timestamp())))
+            note.truncate(0)
+            note.write(str(int(next_check.timestamp())))
         return status
 
 
@@ -138,7 +140,10 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     members = cluster_members()
     archive = open_archive(variables)
     settings = settings_of(variables)
-    unarchived = continuity.unarchived_wal(connection.data())
+    try:
+        unarchived, is_checked = continuity.unarchived_wal(connection.data()), True
+    except server.ServerError:
+        unarchived, is_checked = None, False
     returns.record(archive, connection.data())
     contents = read_contents(archive)
     duty = duty_of(
@@ -167,7 +172,8 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         expire(archive, settings.retained)
         contents = read_contents(archive)
     archive_status.record_backups(connection.data(), contents, request, settings.problem)
-    return plan.next_check
+    # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
+    return plan.next_check if is_checked else min(plan.next_check, datetime.now(UTC) + SOON)
 
 
 def _server_accepts_connections() -> bool:

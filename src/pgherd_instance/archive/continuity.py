@@ -33,18 +33,15 @@ class UnarchivedWal:
 
 
 def unarchived_wal(data: Path) -> UnarchivedWal | None:
-    """Ask the local server. Returns None unless it is a running primary.
+    """Ask the local server. Returns None for a replica, and raises ServerError if the server does not answer.
 
     Call this before listing the archive. A segment that is uploaded in between then counts twice instead of never.
     """
-    try:
-        with server.connect(make_conninfo(**connection.local())) as session, server.refusal("cannot read the position"):
-            identity = server.identify(session)
-            if identity.in_recovery:
-                return None
-            ((name,),) = session.execute(CURRENT_SEGMENT).fetchall()
-    except server.ServerError:
-        return None
+    with server.connect(make_conninfo(**connection.local())) as session, server.refusal("cannot read the position"):
+        identity = server.identify(session)
+        if identity.in_recovery:
+            return None
+        ((name,),) = session.execute(CURRENT_SEGMENT).fetchall()
     current, wal = Segment.parse(str(name), identity.segment_size), WalDirectory(data, "")
     history = wal.path / history_file(current.timeline)
     timeline = Timeline.parse(current.timeline, history.read_text() if history.exists() else "")

@@ -57,7 +57,9 @@ def main(arguments: Sequence[str]) -> int:
         run(human_role, conninfo)
     except psycopg.Error as error:
         raise InstanceError(f"post-init: {_message(error)}") from None
-    backup_timer.wake()
+    finally:
+        # The new primary may need a backup, whether or not these objects exist.
+        backup_timer.wake()
     return 0
 
 

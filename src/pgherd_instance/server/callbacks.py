@@ -28,6 +28,7 @@ logger = logging.getLogger(__name__)
 END_OF_RECOVERY = 3600.0
 """Seconds to wait for a promotion. A standby that lags or is blocked by a query has to replay WAL first. Patroni stops
 this program if the role changes again."""
+STARTED_AS_PRIMARY = "SELECT pg_catalog.pg_postmaster_start_time() WHERE NOT pg_catalog.pg_is_in_recovery()"
 
 
 def on_role_change(arguments: Sequence[str]) -> int:
@@ -48,8 +49,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
         _begin(["mend-indexes"])
         return status
     server = connection.local()
-    if not _recovery_has_ended(make_conninfo(**server)):
-        raise InstanceError(f"the server is still in recovery {END_OF_RECOVERY:.0f} s after its promotion")
+    started = _wait_for_primary(make_conninfo(**server))
     password = server.pop("password")
     if upgraded:
         finish.begin()
@@ -63,11 +63,29 @@ def on_role_change(arguments: Sequence[str]) -> int:
         )
     _begin(["mend-indexes"])
     conninfo = make_conninfo(**server, password=password)
+    # A restart for a changed parameter often follows a promotion at once, and Patroni does not repeat this callback.
+    while not _set_up(human_role, conninfo):
+        previous, started = started, _wait_for_primary(conninfo)
+        if started == previous:
+            return 1
+        logger.info("the server was restarted; repeating the setup of the new primary")
+    return status
+
+
+def _set_up(human_role: str, conninfo: str) -> bool:
+    """Reset the passwords and run post-init. Log errors, and return True if there were none."""
+    succeeded = True
     try:
         passwords.keep(conninfo, connection.roles())
     except psycopg.Error as error:
         logger.error("cannot check the superuser and replication passwords: %s", error)
-    return post_init.main([human_role, conninfo]) or status
+        succeeded = False
+    try:
+        post_init.main([human_role, conninfo])
+    except InstanceError as error:
+        logger.error("%s", error)
+        succeeded = False
+    return succeeded
 
 
 def _begin(command: Sequence[str]) -> None:
@@ -76,15 +94,16 @@ def _begin(command: Sequence[str]) -> None:
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 
 
-def _recovery_has_ended(conninfo: str) -> bool:
+def _wait_for_primary(conninfo: str) -> object:
+    """Wait until the server accepts writes, and return its start time. Raises InstanceError after a timeout."""
     deadline = time.monotonic() + END_OF_RECOVERY
     while time.monotonic() < deadline:
         try:
             with psycopg.connect(conninfo, autocommit=True) as server:
-                row = server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone()
-                if row is not None and not row[0]:
-                    return True
+                row = server.execute(STARTED_AS_PRIMARY).fetchone()
+                if row is not None:
+                    return row[0]
         except psycopg.OperationalError as error:
             logger.info("waiting for the server: %s", str(error).strip())
         time.sleep(0.5)
-    return False
+    raise InstanceError(f"the server is still in recovery {END_OF_RECOVERY:.0f} s after its promotion")
