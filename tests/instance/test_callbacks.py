@@ -18,7 +18,7 @@ def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) ->
     pod.start()
     wait("the bootstrap has ended", lambda: pod.patroni("leader"), pod)
     # The session ends with the restart. Until then, post-init waits for its lock.
-    blocker = pod.begin("psql", "-c", f"SELECT pg_advisory_lock({post_init.LOCK})", "-c", "SELECT pg_sleep(3600)")
+    blocker = pod.begin("psql", "-c", f"SELECT pg_advisory_lock({post_init.LOCK})", "-c", "SELECT pg_sleep('infinity')")
     is_sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
     wait("the lock is taken", lambda: pod.sql(is_sleeping) == "1", pod)
     pod.sql("DROP SCHEMA user_management CASCADE")
