@@ -49,6 +49,22 @@ def test_replicas_stream_after_the_replication_password_changed(
     assert cluster.ask("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == 1
 
 
+@pytest.mark.long
+def test_a_password_that_changed_only_in_the_database_is_reset_without_a_restart(
+    new_cluster: Callable[[], Cluster],
+) -> None:
+    cluster = new_cluster().create(numberOfInstances=2)
+    cluster.wait_settled(members=2)
+    pods = cluster.uids()
+    with cluster.connect() as session:
+        session.execute("ALTER ROLE standby PASSWORD 'other'; ALTER ROLE postgres PASSWORD 'other'")
+    cluster.change(users={"newcomer": []})
+    eventually(lambda: _logs_in(cluster, "postgres"), "the superuser logs in with the Secret's password")
+    eventually(lambda: cluster.ask("SELECT to_regrole('newcomer')"), "the operator has compared all roles")
+    cluster.wait_settled(members=2)
+    assert cluster.uids() == pods
+
+
 def _logs_in(cluster: Cluster, role: str) -> bool:
     try:
         return bool(cluster.ask("SELECT current_user", user=role) == role)

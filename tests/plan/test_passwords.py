@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -120,6 +121,48 @@ def test_no_pod_is_recreated_before_the_database_has_the_password_that_it_starts
         for line in replication("former", marked)
     )
     assert any(line.startswith("recreate Pod/acid-demo-1 ") for line in replication(PASSWORD, marked))
+
+
+def secret(role: str, *written: str, created: str = "2026-03-02T10:00:00Z") -> dict[str, Any]:
+    """Return a role's Secret that had one manager for each time in ``written``."""
+    entries = [
+        {"manager": f"editor-{time}", "operation": "Update", "time": time, "fieldsV1": {"f:data": {}}}
+        for time in written
+    ]
+    name = SUPERUSER.removeprefix("Secret/").replace("postgres", role, 1)
+    metadata = {"name": name, "creationTimestamp": created, "managedFields": entries}
+    return {"kind": "Secret", "metadata": metadata, "data": {"password": b64encode(PASSWORD.encode()).decode()}}
+
+
+EARLY, BETWEEN, LATE = "2026-03-02T10:00:00Z", "2026-03-02T11:15:00Z", "2026-03-02T11:45:00Z"
+YOUNGER = REPLICA.but(started="2026-03-02T11:30:00Z")
+
+
+@pytest.mark.parametrize(
+    ("stored", "flags"),
+    [
+        (secret("postgres", EARLY), []),
+        (secret("postgres", LEADER.started), []),
+        (secret("postgres", BETWEEN, EARLY), FLAGS[:1]),
+        (secret("postgres", EARLY, LATE), FLAGS),
+        (secret("postgres", EARLY, created=LATE), FLAGS),
+        (secret("postgres"), FLAGS),
+    ],
+    ids=["unchanged", "created together", "one pod is newer", "edited", "restored", "unknown"],
+)
+def test_only_pods_that_may_be_older_than_the_password_restart(stored: dict[str, Any], flags: list[str]) -> None:
+    _, made = refused(LEADER, YOUNGER, extra=[stored])
+    assert effects(made, "pod logins") == ["set the password of role/postgres in Pod/acid-demo-0", *flags]
+
+
+def test_an_unchanged_secret_does_not_hide_the_change_of_the_other_one() -> None:
+    seen = make_cluster([LEADER, REPLICA], extra=[secret("postgres", EARLY), secret("standby", LATE)])
+    attributes = frozenset({"LOGIN", "INHERIT", "SUPERUSER", "REPLICATION"})
+    known = {name: RoleFacts(name, attributes, verifier=SCRAM, password_fits=False) for name in ("postgres", "standby")}
+    catalogs = Catalogs(server_version=180000, roles=known, databases={})
+    made = plan_cluster(replace(seen, observed=replace(seen.observed, catalogs=catalogs)))
+    marked = "it was started with another password of role standby"
+    assert lines(made, "pod logins")[:2] == [f"{flag} ({marked})" for flag in FLAGS]
 
 
 def test_a_matching_password_marks_nothing() -> None:

@@ -345,6 +345,7 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
             "namespace": KEY.namespace,
             "uid": f"uid-of-{name}",
             "resourceVersion": "6",
+            "creationTimestamp": member.started,
             "labels": {"cluster-name": KEY.name, "spilo-role": member.role_label}
             | ({READS: member.reads} if member.reads else {}),
             "annotations": {**annotations, **member.annotations},

@@ -37,6 +37,7 @@ class Credential:
 
     ``next_rotation``: None where the Secret has no such key. ``rotated``: when pgherd rotated it last, as written on
     the Secret. ``stored``: false when the password was generated for a Secret that does not exist yet.
+    ``written``: when the Secret last changed, by the API server's clock; empty if unknown.
     """
 
     username: str
@@ -45,6 +46,7 @@ class Credential:
     next_login: NextLogin | None = None
     rotated: str = ""
     stored: bool = True
+    written: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)

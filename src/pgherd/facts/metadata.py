@@ -1,8 +1,10 @@
 """The metadata that every object of a cluster carries, reduced to what decisions need.
 
-Invariant: nothing of ``managedFields`` is kept. While an object is decoded they are reduced to two small facts: the
-digest of the fields that our own apply owns (``ownership``, see :mod:`pgherd.facts.fingerprint`), and whether another
-manager wrote the object by plain update (``updated_by``), which the first touch of an adopted object must know.
+Invariant: nothing of ``managedFields`` is kept. While an object is decoded they are reduced to three small facts:
+
+* ``ownership``: the digest of the fields that our own apply owns (:mod:`pgherd.facts.fingerprint`).
+* ``updated_by``: the other managers that used a plain update. The first write to an adopted object needs them.
+* ``data_written``: for an object with ``data``, the time of its last change by any manager. Empty if unknown.
 
 Namespace, labels and owners are the same for all children of a cluster. They are kept once, which takes 40 % off a
 cached object (benchmarks/kube.py); so they must not be changed, like everything else in a view.
@@ -10,6 +12,7 @@ cached object (benchmarks/kube.py); so they must not be changed, like everything
 
 from __future__ import annotations
 
+import re
 import sys
 from typing import Any
 
@@ -19,6 +22,8 @@ from msgspec.structs import force_setattr
 from pgherd.facts import fingerprint
 
 _NOTHING = msgspec.Raw()
+_TIME = re.compile(rb'"time":\s*"([^"]+)"')
+"""Matches the time of an entry of ``managedFields``. The keys inside ``fieldsV1`` have a prefix, such as ``f:``."""
 
 _kept: dict[Any, Any] = {}
 _KEPT_AT_MOST = 50_000
@@ -59,6 +64,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     managed_fields: msgspec.Raw = _NOTHING
     ownership: bytes = b""
     updated_by: tuple[str, ...] = ()
+    data_written: str = ""
 
     def __post_init__(self) -> None:
         force_setattr(self, "namespace", sys.intern(self.namespace))
@@ -66,10 +72,13 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
             force_setattr(self, "labels", _shared(tuple(self.labels.items()), self.labels))
         if self.owner_references:
             force_setattr(self, "owner_references", _shared(self.owner_references, self.owner_references))
-        if bytes(self.managed_fields):
-            owned = fingerprint.owned_by_us(bytes(self.managed_fields))
+        if entries := bytes(self.managed_fields):
+            owned = fingerprint.owned_by_us(entries)
             force_setattr(self, "ownership", owned.digest)
             force_setattr(self, "updated_by", owned.updated_by)
+            if b'"f:data"' in entries and (times := _TIME.findall(entries)):
+                # An object that was restored from a backup may have entries that are older than itself.
+                force_setattr(self, "data_written", max(max(times).decode(), self.creation_timestamp or ""))
             force_setattr(self, "managed_fields", _NOTHING)
 
     @property

@@ -93,6 +93,7 @@ def _content(role_secret: RoleSecret, secret: SecretObject, password: Secret) ->
         next_rotation=rotation.reveal() if rotation is not None else None,
         next_login=_next_login(secret),
         rotated=secret.metadata.annotations.get(ROTATED, ""),
+        written=secret.metadata.data_written,
     )
 
 

@@ -24,7 +24,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written
-from pgherd.plan.databases.passwords import changed_login
+from pgherd.plan.databases.passwords import changed_logins
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
@@ -133,7 +133,7 @@ def _unsafe(cluster: Cluster, others: list[Instance], desired: int) -> str:
             return f"{member.name} is not healthy{trouble_of(member)}"
     if (missing := desired - len(observed.instances)) > 0:
         return f"{missing} of {desired} members are missing"
-    if role := changed_login(cluster):
+    if role := next(iter(changed_logins(cluster)), ""):
         return f"a new pod could not log in: the database does not have the password in the Secret of role {role} yet"
     leader, patroni = observed.leader, observed.patroni
     if not isinstance(patroni, PatroniCluster) or leader is None or leader.member is None:
