@@ -2,30 +2,53 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import pytest
 
-from instance.pods import PATIENCE, Pods, wait
+from instance.pods import PATIENCE, Pod, Pods, wait
+from instance.test_collations import CURRENT, OLD
 from pgherd_instance.bootstrap import post_init
+from pgherd_instance.config.environment import Role
+from pgherd_instance.upgrade import journal
+from pgherd_instance.upgrade.journal import Journal, Phase
+from pgherd_instance.upgrade.place import Place
 
 pytestmark = pytest.mark.cluster
 
-LOCKS = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE"
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname = 'user_management'"
 
 
 def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) -> None:
-    pod = pods.make("restarted-0", 17)
+    pod = pods.make("restarted-0", 18)
     pod.start()
     wait("the bootstrap has ended", lambda: pod.patroni("leader"), pod)
-    # The session ends with the restart. Until then, post-init waits for its lock.
-    blocker = pod.begin("psql", "-c", f"SELECT pg_advisory_lock({post_init.LOCK})", "-c", "SELECT pg_sleep('infinity')")
-    is_sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-    wait("the lock is taken", lambda: pod.sql(is_sleeping) == "1", pod)
     pod.sql("DROP SCHEMA user_management CASCADE")
     event = ("on_role_change", "primary", "restarted")
-    callback = pod.begin(f"{pod.root}/scripts/on_role_change.sh", "zalandos", "true", *event)
-    wait("post-init waits", lambda: pod.sql(f"{LOCKS} AND NOT granted") != "0", pod)
-    assert pod.steer("POST", "/restart", {}, source=pod.address) == 200
-    assert callback.wait(PATIENCE) == 0
+    callback = (f"{pod.root}/scripts/on_role_change.sh", "zalandos", "true", *event)
+    assert interrupted(pod, callback, lock=f"SELECT pg_advisory_lock({post_init.LOCK})") == 0
     assert pod.sql(SCHEMAS) == "1"
+
+    program = (pod.sandbox.python, "-m", "pgherd_instance")
+    wait("the callback's own check has ended", lambda: not pod.running("mend-indexes"), pod)
+    pod.sql('CREATE TABLE words (word text COLLATE "en-x-icu" UNIQUE)', OLD)
+    assert interrupted(pod, (*program, "mend-indexes"), lock="LOCK words") == 0
+    assert pod.sql(CURRENT) == "t"
+
+    place = Place(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    pod.run("mkdir", "-p", str(place.directory))
+    journal.write(place, Journal(Phase.FINISH, "17", "18"))
+    assert interrupted(pod, (*program, "finish-upgrade"), lock="LOCK pg_available_extensions") == 0
+    assert journal.read(place) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
+
+
+def interrupted(pod: Pod, command: Sequence[str], lock: str) -> int:
+    """Restart the server while the command waits for a lock. Return the command's exit status."""
+    blocker = pod.begin("psql", "-c", "BEGIN", "-c", lock, "-c", "SELECT pg_sleep('infinity')")
+    wait("the lock is taken", lambda: pod.sql(f"{SESSIONS} wait_event = 'PgSleep'") == "1", pod)
+    process = pod.begin(*command)
+    wait("the command waits", lambda: pod.sql(f"{SESSIONS} wait_event_type = 'Lock'") != "0", pod)
+    assert pod.steer("POST", "/restart", {}, source=pod.address) == 200
     blocker.wait(PATIENCE)
+    return process.wait(PATIENCE)

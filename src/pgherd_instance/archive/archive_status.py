@@ -69,6 +69,12 @@ def read(data: Path) -> dict[str, Any]:
     return {**_backups(data), **{key: value for key, value in facts.items() if value}}
 
 
+def awaits_first_attempt(data: Path) -> bool:
+    """Return True if a backup is needed or requested, and no failure of it has been recorded."""
+    status = read(data)
+    return "unsaved" not in status and ("wanted" in status or "backup" not in status)
+
+
 def _backups(data: Path) -> dict[str, Any]:
     try:
         facts = json.loads((data.parent / STATE / BACKUPS).read_text())

@@ -94,7 +94,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--now", action="store_true", help="take a full backup on this member now")
     options, _ = parser.parse_known_args(arguments)
     os.nice(5)
-    # The file is opened first, so that a promotion that removes it during this run causes another run.
+    # The --next file is opened first, so that a promotion that removes it during this run causes another run.
     with options.environment.with_suffix(".lock").open("w") as lock, open(options.next or os.devnull, "a") as note:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -112,7 +112,8 @@ def main(arguments: Sequence[str]) -> int:
             next_check = datetime.now(UTC) + SOON
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
-            if isinstance(error, server.ServerError) and _deserves_early_retry(archive_status.read(data)):
+            if isinstance(error, server.ServerError) and archive_status.awaits_first_attempt(data):
+                # A restart or a promotion may have interrupted the backup.
                 next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
         if archive_status.requested(data) or (status == 0 and (data.parent / PENDING).exists()):
@@ -122,14 +123,6 @@ def main(arguments: Sequence[str]) -> int:
             note.truncate(0)
             note.write(str(int(next_check.timestamp())))
         return status
-
-
-def _deserves_early_retry(status: Mapping[str, Any]) -> bool:
-    """True at the first failure of a backup without which the present cannot be restored.
-
-    A restart or a promotion may have interrupted it.
-    """
-    return "unsaved" not in status and ("wanted" in status or "backup" not in status)
 
 
 def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:

@@ -20,6 +20,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.bootstrap import post_init
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import connection, passwords
+from pgherd_instance.server.restarts import repeat_after_restart
 from pgherd_instance.upgrade import finish
 from pgherd_instance.upgrade.place import Place
 
@@ -28,7 +29,6 @@ logger = logging.getLogger(__name__)
 END_OF_RECOVERY = 3600.0
 """Seconds to wait for a promotion. A standby that lags or is blocked by a query has to replay WAL first. Patroni stops
 this program if the role changes again."""
-STARTED_AS_PRIMARY = "SELECT pg_catalog.pg_postmaster_start_time() WHERE NOT pg_catalog.pg_is_in_recovery()"
 
 
 def on_role_change(arguments: Sequence[str]) -> int:
@@ -49,7 +49,8 @@ def on_role_change(arguments: Sequence[str]) -> int:
         _begin(["mend-indexes"])
         return status
     server = connection.local()
-    started = _wait_for_primary(make_conninfo(**server))
+    conninfo = make_conninfo(**server)
+    _wait_for_primary(conninfo)
     password = server.pop("password")
     if upgraded:
         finish.begin()
@@ -62,14 +63,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
             start_new_session=True,
         )
     _begin(["mend-indexes"])
-    conninfo = make_conninfo(**server, password=password)
-    # A restart for a changed parameter often follows a promotion at once, and Patroni does not repeat this callback.
-    while not _set_up(human_role, conninfo):
-        previous, started = started, _wait_for_primary(conninfo)
-        if started == previous:
-            return 1
-        logger.info("the server was restarted; repeating the setup of the new primary")
-    return status
+    return status if repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)) else 1
 
 
 def _set_up(human_role: str, conninfo: str) -> bool:
@@ -94,15 +88,14 @@ def _begin(command: Sequence[str]) -> None:
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 
 
-def _wait_for_primary(conninfo: str) -> object:
-    """Wait until the server accepts writes, and return its start time. Raises InstanceError after a timeout."""
+def _wait_for_primary(conninfo: str) -> None:
+    """Wait until the server accepts writes. Raises InstanceError after a timeout."""
     deadline = time.monotonic() + END_OF_RECOVERY
     while time.monotonic() < deadline:
         try:
             with psycopg.connect(conninfo, autocommit=True) as server:
-                row = server.execute(STARTED_AS_PRIMARY).fetchone()
-                if row is not None:
-                    return row[0]
+                if server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() == (False,):
+                    return
         except psycopg.OperationalError as error:
             logger.info("waiting for the server: %s", str(error).strip())
         time.sleep(0.5)

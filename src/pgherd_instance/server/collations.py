@@ -20,6 +20,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.server import connection
+from pgherd_instance.server.restarts import repeat_after_restart
 
 logger = logging.getLogger(__name__)
 
@@ -56,18 +57,24 @@ Server = psycopg.Connection[tuple[Any, ...]]
 
 def main(_: Sequence[str]) -> int:
     """Check all databases. Return 1 if an index could not be checked or rebuilt."""
-    conninfo, status = make_conninfo(**connection.local()), 0
+    conninfo = make_conninfo(**connection.local())
+    return 0 if repeat_after_restart(conninfo, lambda: _repair_all(conninfo)) else 1
+
+
+def _repair_all(conninfo: str) -> bool:
+    """Return True if all indexes are now in order, or if another run is checking them."""
+    succeeded = True
     with psycopg.connect(conninfo, autocommit=True) as server:
         if server.execute("SELECT pg_catalog.pg_try_advisory_lock(%s)", (LOCK,)).fetchone() != (True,):
-            return 0
+            return True
         for (database,) in server.execute(DATABASES).fetchall():
             try:
                 with psycopg.connect(make_conninfo(conninfo, dbname=str(database)), autocommit=True) as one:
-                    status |= not _repair(one, str(database))
+                    succeeded &= _repair(one, str(database))
             except psycopg.Error as error:
                 logger.error("database %s: its indexes were not checked: %s", database, str(error).strip())
-                status = 1
-    return status
+                succeeded = False
+    return succeeded
 
 
 def _repair(server: Server, database: str) -> bool:

@@ -18,7 +18,8 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.bootstrap.post_init import UPDATED_HERE
 from pgherd_instance.server import connection, passwords
-from pgherd_instance.upgrade import journal
+from pgherd_instance.server.restarts import repeat_after_restart
+from pgherd_instance.upgrade import journal, lock
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.place import Place, remove
 
@@ -45,16 +46,26 @@ def begin() -> None:
 
 def main(_: Sequence[str]) -> int:
     """Finish the upgrade or restore, if one is pending. Return the exit status."""
-    patroni = connection.patroni()
-    place, entry = Place.configured(patroni), journal.read(Place.configured(patroni))
-    if entry is None or entry.phase is not Phase.FINISH:
+    place = Place.configured(connection.patroni())
+    if not is_due(place):
         return 0
+    with lock.finishing(place.directory):
+        return 0 if repeat_after_restart(make_conninfo(**connection.local()), _finish) else 1
+
+
+def _finish() -> bool:
+    """Run the remaining steps, if the journal still needs them. Raises psycopg.Error."""
+    patroni = connection.patroni()
+    place = Place.configured(patroni)
+    entry = journal.read(place)
+    if entry is None or entry.phase is not Phase.FINISH:
+        return True
     server = connection.local()
     if entry.moment:
         # The restored data may have older passwords than the pods.
         passwords.keep(make_conninfo(**server), connection.roles())
         _end(place, entry, f"restored to {entry.moment}", patroni)
-        return 0
+        return True
     errors = _update_extensions(make_conninfo(**server))
     if not entry.logical:  # a logical upgrade collects them before the switch
         errors += update_statistics(server, entry.target)
@@ -62,7 +73,7 @@ def main(_: Sequence[str]) -> int:
     since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
     _end(place, entry, message, patroni)
-    return 0
+    return True
 
 
 def _end(place: Place, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:

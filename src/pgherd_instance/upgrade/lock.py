@@ -23,6 +23,8 @@ PUBLISHED = "published"
 """File that exists while an upgrade has slots and objects in the databases."""
 AWAITED = "awaited"
 """File that the lock holder also locks while it waits for the replication to the old version."""
+FINISHING = "finishing"
+"""File that is locked during the last step of an upgrade."""
 
 TRIES = 5
 """Attempts to take the lock, because :func:`is_held` holds it briefly."""
@@ -45,6 +47,14 @@ def held(directory: Path) -> Iterator[bool]:
 def awaiting_replication(directory: Path) -> Iterator[None]:
     """Let the replication to the old version start although the caller holds the lock."""
     with (directory / AWAITED).open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+@contextlib.contextmanager
+def finishing(directory: Path) -> Iterator[None]:
+    """Wait for an earlier run of the last step. That run survives a restart, and each promotion starts another."""
+    with (directory / FINISHING).open("a") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield
 

@@ -1,0 +1,52 @@
+"""Repeats a new primary's work if a restart of the server interrupts it.
+
+A restart for a changed parameter often follows a promotion at once, and Patroni does not repeat its callback.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Callable
+from datetime import datetime
+
+import psycopg
+
+logger = logging.getLogger(__name__)
+
+RESTART = 600.0
+"""Seconds to wait for a server that does not accept connections."""
+STARTED_AS_PRIMARY = "SELECT pg_catalog.pg_postmaster_start_time() WHERE NOT pg_catalog.pg_is_in_recovery()"
+
+
+def repeat_after_restart(conninfo: str, work: Callable[[], bool]) -> bool:
+    """Run ``work`` on the primary, and return True if it succeeds. It fails by returning False or with psycopg.Error.
+
+    A server that restarts as a replica ends the attempts, because the next promotion starts the work again.
+    """
+    previous = None
+    while (started := _start_time(conninfo)) not in (None, previous):
+        if previous is not None:
+            logger.info("the server was restarted; repeating the interrupted work")
+        try:
+            if work():
+                return True
+        except psycopg.Error as error:
+            logger.error("%s", str(error).strip())
+        previous = started
+    return False
+
+
+def _start_time(conninfo: str) -> datetime | None:
+    """Wait for the server. Return its start time, or None if it is a replica or stays unreachable."""
+    deadline = time.monotonic() + RESTART
+    while True:
+        try:
+            with psycopg.connect(conninfo, autocommit=True) as server:
+                row = server.execute(STARTED_AS_PRIMARY).fetchone()
+                return row[0] if row else None
+        except psycopg.OperationalError as error:
+            if time.monotonic() > deadline:
+                logger.error("cannot connect to the server: %s", str(error).strip())
+                return None
+        time.sleep(0.5)
