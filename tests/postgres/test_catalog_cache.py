@@ -58,6 +58,14 @@ async def test_a_new_request_is_read_although_everything_was_up_to_date(server: 
     assert isinstance(await observe(databases, after, server), Catalogs)
 
 
+async def test_other_data_in_the_same_pod_and_on_the_same_timeline_is_read(server: Server) -> None:
+    """After the rollback of a logical upgrade, the roles that were created since the upgrade are missing."""
+    databases, before = Databases(), make_cluster([LEADER], spec=POOLER)
+    after = make_cluster([LEADER.but(postmaster="2026-03-02 11:59:00+00:00")], spec=POOLER)
+    databases.settle(before.observed, before.context)
+    assert isinstance(await observe(databases, after, server), Catalogs)
+
+
 @pytest.mark.looptime
 async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
     """This holds at any age of the last read. Listed privileges are cached for a minute, others for half an hour."""

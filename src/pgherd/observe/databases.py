@@ -1,8 +1,9 @@
 """Reads the catalogs when they may differ from the desired state.
 
 A login in every pass would dominate a resync, so the operator remembers when everything matched. It reads again when
-the desired state or the leader changes, and after :data:`CACHE_TTL` seconds if the server has written WAL since. With
-``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a restart reads all clusters.
+the desired state or the leader changes, when the server restarts, and after :data:`CACHE_TTL` seconds if the server has
+written WAL since. With ``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a new operator
+process reads all clusters.
 
 Only a writable server is read. During a promotion the catalogs are unknown, and nothing counts as done.
 
@@ -55,7 +56,9 @@ class _Expected:
     logins: frozenset[str]
     leader: str
     timeline: int | Unknown | None
-    """Detects a restore in place, which changes the data but not the leader."""
+    started: str
+    """The server's start time. A restore in place, an upgrade or a rollback replaces the data under the same leader,
+    and the other data may have the same timeline number."""
     import_steps: int
     """Detects the progress of an import, which creates databases."""
 
@@ -169,5 +172,6 @@ def _expected(observed: Observed, context: Context) -> _Expected:
         logins=frozenset(login_role(asked.user) for asked in observed.logins),
         leader=leader.uid if leader else "",
         timeline=leader.member.timeline if leader is not None and leader.member is not None else None,
+        started=leader.started_at if leader else "",
         import_steps=sum(len(one.status.steps) for one in observed.operations or () if one.spec.action == "Import"),
     )

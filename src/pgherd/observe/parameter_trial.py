@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.errors import Fenced, PgherdError
+from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.kube.client import Kube
@@ -71,11 +72,15 @@ Ask = Callable[[Sequence[str]], Awaitable[Executed]]
 
 @dataclass(frozen=True)
 class _Answer:
-    """``leader``: uid of the pod that was asked."""
+    """``leader`` is the uid of the pod that was asked. An upgrade or a rollback changes only its ``version``."""
 
     leader: str
+    version: str
     desired: Parameters
     refused: Parameters
+
+    def holds_for(self, leader: Instance, desired: Parameters) -> bool:
+        return (self.leader, self.desired) == (leader.uid, desired) and leader.server_version in ("", self.version)
 
 
 @dataclass
@@ -95,7 +100,7 @@ class ParameterTrials:
             self.forget(observed.key)
             return {}
         answer = self._answers.get(observed.key)
-        if answer is not None and (answer.leader, answer.desired) == (leader.uid, desired):
+        if answer is not None and answer.holds_for(leader, desired):
             return answer.refused
         try:
             pod = PODS.at(observed.key.namespace, leader.name)
@@ -109,7 +114,7 @@ class ParameterTrials:
         except PgherdError as error:
             logger.info("%s: cannot test the new parameters: %s", observed.key, error)
             refused = {}
-        self._answers[observed.key] = _Answer(leader.uid, desired, refused)
+        self._answers[observed.key] = _Answer(leader.uid, leader.server_version, desired, refused)
         return refused
 
     def _refused_before(self, key: Key, desired: Parameters) -> Parameters:
