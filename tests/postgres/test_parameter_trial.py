@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from pgherd.kube.execute import Executed
-from pgherd.observe.parameter_trial import Ask, command, refused_parameters
+from pgherd.observe.parameter_trial import Ask, _Answer, command, refused_parameters
+from plan.worlds import LEADER, One, observed
 from postgresql_server import Server, unprivileged
 
 SOUND = {"TimeZone": "Europe/Berlin", "max_connections": "100", "shared_preload_libraries": "", "log_connections": "on"}
@@ -74,3 +75,14 @@ async def test_exactly_the_unusable_values_are_found(ask: Ask) -> None:
     assert await refused_parameters(ask, SOUND, frozenset(SOUND)) == {}
     # Values that the server already has are not blamed on this change.
     assert await refused_parameters(ask, sound | wrong, frozenset({"max_connections"})) == {}
+
+
+@pytest.mark.parametrize(
+    ("member", "holds"),
+    [(LEADER.but(version="17"), True), (LEADER.but(answers=False), True), (LEADER.but(version="18"), False)],
+    ids=["same", "unknown", "upgraded"],
+)
+def test_an_answer_holds_until_the_pod_runs_another_version(member: One, holds: bool) -> None:
+    (leader,) = observed([member]).instances
+    desired = {"log_connections": "receipt"}
+    assert _Answer(leader.uid, "17", desired, {"log_connections": "invalid"}).holds_for(leader, desired) is holds
