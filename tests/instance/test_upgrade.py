@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 from collections.abc import Mapping
@@ -16,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from instance.pods import DCS, INITDB, Pod, Pods, wait
+from instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
 from localkube.node.packages import MAJORS, PREVIEWS
 from localkube.node.sandbox import Sandbox
 from pgherd_instance.upgrade import finish
@@ -165,6 +166,30 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     for replica in (first, second):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, TARGET), *made)
     archives(third)
+
+
+def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods) -> None:
+    """The keeper finds a primary that has the leader lock, and whose history differs from that of the kept data."""
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "ttl": PATIENCE}}}
+    first, second = made = cluster(pods, "late", 2, SPILO_CONFIGURATION=json.dumps(configuration))
+    assert upgrade(first, 2) == ""
+    wait("the keeper follows", lambda: follows(second, TARGET), *made)
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
+
+    identifier = report(pods, second, "former-data")["identifier"]
+    patroni = first.running("pgherd_instance.patroni")
+    signal_all(patroni, signal.SIGSTOP)
+    pods.api.call("PATCH", "configmaps/late-config", {"metadata": {"annotations": {"initialize": identifier}}})
+
+    def since_the_swap() -> str:
+        return second.log().partition("switching to the kept data")[2]
+
+    wait("the keeper has decided", lambda: re.search("keeping the local data|Removing data", since_the_swap()), *made)
+    signal_all(patroni, signal.SIGCONT)
+    assert "Removing data" not in since_the_swap()
+    wait("the previous version serves", lambda: serves(second, SOURCE), *made)
+    is_sound(second, SOURCE)
+    wait("the previous leader follows", lambda: follows(first, SOURCE), *made)
 
 
 @everything

@@ -16,6 +16,9 @@ discarded the same rows: those written after the histories diverged.
 
 Until then the member is not started, because it may mix pages of both histories. Its tag ``waits_for_copy`` gives the
 reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without a leader, Patroni behaves as usual.
+
+A leader with another system identifier is never a better copy. At the start of a rollback, it serves the abandoned data
+until its next cycle. The member that has swapped in the kept data has the only copy, and must not rewind or delete it.
 """
 
 from __future__ import annotations
@@ -43,6 +46,7 @@ logger = logging.getLogger(__name__)
 OBSTACLE = "waits_for_copy"
 """Name of the tag with the reason for waiting, and of the ``Ha`` attribute that stores it."""
 DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
+IDENTIFIER = "SELECT system_identifier FROM pg_catalog.pg_control_system()"
 WAL = 64 * 1024 * 1024
 """Extra bytes for the WAL that is written during the copy."""
 
@@ -54,7 +58,11 @@ def install() -> None:
 
     def check_history(self: Any, leader: Any) -> None:
         check(self, leader)
-        if self._state == REWIND_STATUS.NOT_NEED and isinstance(leader, Leader):
+        if self._state == REWIND_STATUS.CHECK or not isinstance(leader, Leader):
+            return
+        if not runs_data(self, leader, self._postgresql.sysid):
+            self._state = REWIND_STATUS.CHECK
+        elif self._state == REWIND_STATUS.NOT_NEED:
             self._state = compare(self, leader)
 
     def handle_or_reinitialize(self: Any) -> Any:
@@ -83,6 +91,20 @@ def lacks_control_file(data: Path) -> bool:
     return (data / "PG_VERSION").exists() and not (data / "global/pg_control").exists()
 
 
+def runs_data(rewind: Any, leader: Any, identifier: str) -> bool:
+    """Return True if the leader is reachable and its data has this system identifier."""
+    try:
+        with _connected(rewind, leader) as cursor:
+            cursor.execute(IDENTIFIER)
+            found = str(cursor.fetchone()[0])
+    except Exception as error:  # as in Patroni: nothing may break its loop
+        logger.warning("cannot read the system identifier of leader %s: %s", leader.name, error)
+        return False
+    if found != identifier:
+        logger.warning("leader %s runs other data (system identifier %s); keeping the local data", leader.name, found)
+    return found == identifier
+
+
 def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
     """Return FAILED if the member cannot follow, or CHECK to retry if the leader is unreachable."""
     postgresql = rewind._postgresql
@@ -95,7 +117,7 @@ def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
             if not reason and (missing := missing_wal(wal, control, cursor, archive)):
                 logger.error("leader %s has removed the WAL that is needed to follow it: %s", leader.name, missing)
                 return REWIND_STATUS.FAILED
-    except Exception as error:  # as in Patroni: nothing may break its loop
+    except Exception as error:  # as above
         logger.warning("the history of leader %s could not be compared with ours: %s", leader.name, error)
         return REWIND_STATUS.CHECK
     if not reason:
@@ -136,6 +158,8 @@ def find_obstacle(ha: Any, leader: Any) -> str:
     except Exception as error:  # as above
         logger.warning("leader %s cannot be copied: %s", leader.name, error)
         return f"{leader.name} does not accept writes"
+    if ha.sysid_valid(ha.cluster.initialize) and not runs_data(ha._rewind, leader, ha.cluster.initialize):
+        return f"{leader.name} does not run the cluster's data"
     available = free_space_without(Path(ha.state_handler.data_dir))
     if available >= needed:
         return ""
