@@ -9,10 +9,11 @@ import json
 import logging
 import time
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from itertools import count
 from pathlib import Path
 
 from pgarchive import full, incremental, restart_point, server, tar
@@ -189,7 +190,7 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
     deadline, pause = time.monotonic() + seconds, SHORTEST_PAUSE
     timeline = Timeline(BackupName.parse(backup.name).timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
-        while not archive.wal.has(str(segment)):
+        while not any(archive.wal.has(str(copy)) for copy in _copies(archive, backup, segment)):
             if time.monotonic() > deadline:
                 raise NotArchived(
                     f"{backup.name} is stored, but cannot be restored before the WAL file {segment} is archived,"
@@ -197,3 +198,17 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
                 )
             time.sleep(pause)
             pause = min(2 * pause, LONGEST_PAUSE)
+
+
+def _copies(archive: Archive, backup: Backup, segment: Segment) -> Iterator[Segment]:
+    """Yield a segment of the backup, then the files that replace it on later timelines.
+
+    If a promotion follows a replica's backup at once, the last segment is completed only on the new timeline.
+    """
+    yield segment
+    for candidate in count(segment.timeline + 1):
+        later = archive.wal.timeline(candidate)
+        if later is None:
+            return
+        if later.includes(segment.timeline, backup.finish_lsn):
+            yield later.segment(segment.number, segment.size)

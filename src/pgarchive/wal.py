@@ -20,7 +20,7 @@ from pathlib import Path
 
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
-from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, is_wal_file
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, Timeline, history_file, is_wal_file
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, open_store
 
 _LONG_HEADER = struct.Struct("<HHIQIIQ")
@@ -101,6 +101,14 @@ class WalArchive:
     def has(self, name: str) -> bool:
         """True if this file is archived. Raises Unavailable."""
         return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
+
+    def timeline(self, number: int) -> Timeline | None:
+        """Return a timeline's history, or None if its file is missing or unreadable. Raises Unavailable."""
+        try:
+            name, stored = self._open(history_file(number))
+            return Timeline.parse(number, b"".join(self._codec.decode(name, stored)).decode())
+        except (Missing, Damaged, ValueError):
+            return None
 
     def require_answer(self, seconds: float) -> None:
         """Raises Unavailable when the store does not answer within that time."""

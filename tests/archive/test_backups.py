@@ -22,6 +22,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.backup import NotArchived
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.full import Options
+from pgarchive.names import SEGMENT_SIZE, Segment
 from pgarchive.progress import listening
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
@@ -255,6 +256,30 @@ def test_the_first_backup_of_a_cluster_with_small_segments() -> None:
             assert read_contents(original.archive).backups == ()
             made = backup.back_up(original.archive, database.data, database.conninfo, FULL)
         assert isinstance(choose(read_contents(original.archive), Target(lsn=made.finish_lsn)), Choice)
+
+
+def test_a_backup_whose_last_segment_is_completed_after_a_promotion_is_restorable() -> None:
+    with source(17) as original, place(17) as replica:
+        primary, archive = original.database, original.archive
+        primary.start(**original.archiving)
+        copied = replica.program("pg_basebackup", "-D", replica.data, "-d", primary.conninfo, "-R", "-c", "fast")
+        assert copied.returncode == 0, copied.stderr
+        with replica.running(**original.archiving) as connection:
+            with primary.connect() as writer:
+                writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+                writer.execute("CHECKPOINT")
+                replica.replayed(writer)
+            connection.execute("CHECKPOINT")
+            with pytest.raises(NotArchived):
+                backup.back_up(archive, replica.data, replica.conninfo, replace(FULL, wait=0))
+            (made,) = read_contents(archive).backups
+
+            connection.execute("SELECT pg_promote()")
+            connection.execute("SELECT pg_switch_wal()")
+            backup.await_wal(archive, made, SEGMENT_SIZE, seconds=120)
+            assert not archive.wal.has(str(Segment(1, made.finish_lsn // SEGMENT_SIZE, SEGMENT_SIZE)))
+            assert isinstance(choose(read_contents(archive), Target(lsn=made.finish_lsn)), Choice)
+        primary.stop()
 
 
 def test_a_backup_that_spans_two_timelines_is_refused() -> None:
