@@ -53,7 +53,7 @@ class LocalkubePlatform(Platform):
 
     @property
     def logs(self) -> Sequence[Path]:
-        return [*super().logs, self.localkube.log]
+        return [*super().logs, self.localkube.log, *sorted(self.home.glob("pods/*/.logs/postgres.*.log"))]
 
     def kill_control_plane(self) -> None:
         self.localkube.kill()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Generator, Iterator
+from contextlib import suppress
 
 import pytest
 
@@ -41,8 +42,11 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 def _log_tails(place: Platform) -> list[tuple[str, str]]:
     """Return (path, last lines) for each of the platform's logs."""
-    logs = (log for log in place.logs if log.is_file())
-    return [(str(log), "\n".join(log.read_text(errors="replace").splitlines()[-LOG_TAIL:])) for log in logs]
+    tails = []
+    for log in place.logs:
+        with suppress(FileNotFoundError):  # a pod's logs end with the pod
+            tails.append((str(log), "\n".join(log.read_text(errors="replace").splitlines()[-LOG_TAIL:])))
+    return tails
 
 
 @pytest.fixture(autouse=True)
