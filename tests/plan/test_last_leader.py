@@ -97,9 +97,20 @@ def test_the_other_replicas_go_first_if_member_0_is_not_synchronous() -> None:
         assert effects(deletion([never, LEADER], **later)) == [MARK, "delete Pod/acid-demo-0"]
 
 
-def test_a_later_leader_overrules_an_older_mark() -> None:
-    made = deletion([LEADER.but(timeline=4), REPLICA.but(timeline=4)], extra=claims(0, 1, member_1="3"))
-    assert effects(made)[0] == MARK.replace("demo-1", "demo-0")
+@pytest.mark.parametrize("timeline", [2, 4, 5], ids=["after an upgrade", "the same timeline", "a later timeline"])
+@pytest.mark.parametrize("leader", [0, 1])
+def test_a_later_leader_overrules_an_older_mark(leader: int, timeline: int) -> None:
+    """An older mark must neither block member 0 nor let it start without the leader's rows."""
+    members = [REPLICA.but(timeline=timeline, lag=10**9)]
+    members.insert(leader, LEADER.but(timeline=timeline))
+    older = {f"member_{1 - leader}": "4"}
+    mark = deletion(members, extra=claims(0, 1, **older)).effects[0]
+    assert mark.name == f"pgdata-acid-demo-{leader}"
+
+    kept = claims(0, 1, **older, **{f"member_{leader}": mark.patch["metadata"]["annotations"][LED]})
+    assert effects(deletion(members, extra=kept)) == ["delete StatefulSet/acid-demo"], "the mark is written once"
+    recreated = plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything")
+    assert bool(effects(recreated, "pods")) is (leader == 0)
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
 LED = "pgherd.io/led"
-"""Annotation on the leader's claim at deletion. Its value is the timeline, and the highest one wins."""
+"""Annotation on the leader's claim at deletion. The highest value wins; see :func:`_winning_mark`."""
 POSTPONED = "pgherd.io/switchover-postponed"
 """Annotation beside it, while the switchover waits for member 0 to become synchronous."""
 RECHECK = 10.0
@@ -96,7 +96,7 @@ def _mark_newest(observed: Observed, leader: Instance, *, postponed: bool) -> It
     if leader.ordinal not in kept or not is_needed:
         return
     present = kept[leader.ordinal].metadata.annotations
-    desired = {LED: str(leader.member.timeline) if leader.member is not None else "", POSTPONED: "true" * postponed}
+    desired = {LED: _winning_mark(leader, kept), POSTPONED: "true" * postponed}
     if changes := {key: value or None for key, value in desired.items() if present.get(key, "") != value}:
         yield PatchObject(
             reason=f"{leader.name} was the leader when the cluster was deleted, and the volumes stay",
@@ -106,6 +106,18 @@ def _mark_newest(observed: Observed, leader: Instance, *, postponed: bool) -> It
             patch={"metadata": {"annotations": changes}},
             what="mark as the newest data",
         )
+
+
+def _winning_mark(leader: Instance, kept: Mapping[int, PersistentVolumeClaim]) -> str:
+    """Return the leader's timeline, or a higher number if that is needed to exceed the marks of the other claims.
+
+    Marks of earlier deletions remain, and a major upgrade or a rollback can lower the timeline.
+    """
+    if leader.member is None:
+        return ""
+    timeline = 0 if isinstance(leader.member.timeline, Unknown) else leader.member.timeline
+    others = (mark for ordinal, mark in _marks(kept).items() if ordinal != leader.ordinal)
+    return str(max(timeline, max(others, default=0) + 1))
 
 
 def why_not_start(cluster: Cluster) -> str:
@@ -123,7 +135,7 @@ def why_not_start(cluster: Cluster) -> str:
             "an empty database, and those with data could not join it. Make a copy of that volume named "
             f"pgdata-{name}-0, or delete these claims to start empty"
         )
-    led = {ordinal: int(text) for ordinal, claim in kept.items() if (text := _mark(claim)).isdigit()}
+    led = _marks(kept)
     last = max(led, key=lambda ordinal: (led[ordinal], -ordinal), default=0)
     if last == 0:
         return ""
@@ -141,5 +153,7 @@ def kept_claims(observed: Observed) -> Mapping[int, PersistentVolumeClaim]:
     return {int(match[1]): claim for match, claim in matches if match and not claim.metadata.deleting}
 
 
-def _mark(claim: PersistentVolumeClaim) -> str:
-    return claim.metadata.annotations.get(LED, "")
+def _marks(kept: Mapping[int, PersistentVolumeClaim]) -> dict[int, int]:
+    """Ordinal of a member → the value of :data:`LED` on its claim."""
+    texts = {ordinal: claim.metadata.annotations.get(LED, "") for ordinal, claim in kept.items()}
+    return {ordinal: int(text) for ordinal, text in texts.items() if text.isdecimal()}
