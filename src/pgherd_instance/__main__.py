@@ -20,6 +20,7 @@ COMMANDS = {
     "post-init": "pgherd_instance.bootstrap.post_init:main",
     "on-role-change": "pgherd_instance.server.callbacks:on_role_change",
     "checkpoint": "pgherd_instance.server.checkpoint:main",
+    "analyze": "pgherd_instance.server.statistics:main",
     "mend-indexes": "pgherd_instance.server.collations:main",
     "basebackup": "pgherd_instance.data.basebackup:main",
     "base-backup": "pgherd_instance.archive.base_backups:main",

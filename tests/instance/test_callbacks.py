@@ -17,6 +17,7 @@ from pgherd_instance.upgrade.place import Place
 pytestmark = pytest.mark.cluster
 
 SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE"
+ANALYZED_ROWS = "SELECT reltuples FROM pg_class WHERE relname = 'numbers'"
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname = 'user_management'"
 
 
@@ -41,6 +42,24 @@ def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) ->
     journal.write(place, Journal(Phase.FINISH, "17", "18"))
     assert interrupted(pod, (*program, "finish-upgrade"), lock="LOCK pg_available_extensions") == 0
     assert journal.read(place) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
+
+
+def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pods: Pods) -> None:
+    pod = pods.make("analyzed-0", 18)
+    pod.start()
+    wait("the bootstrap has ended", lambda: pod.patroni("leader"), pod)
+    pod.sql("CREATE TABLE numbers WITH (autovacuum_enabled = false) AS SELECT generate_series(1, 10) AS number")
+    callback = (f"{pod.root}/scripts/on_role_change.sh", "zalandos", "true", "on_role_change", "primary", "analyzed")
+    assert interrupted(pod, callback, lock="LOCK numbers") == 0
+    wait("the table is analyzed", lambda: pod.sql(ANALYZED_ROWS) == "10", pod)
+
+    pod.sql("INSERT INTO numbers VALUES (11)")
+    place = Place(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    pod.run("mkdir", "-p", str(place.directory))
+    journal.write(place, Journal(Phase.FINISH, "17", "18"))
+    assert interrupted(pod, (pod.sandbox.python, "-m", "pgherd_instance", "finish-upgrade"), lock="LOCK numbers") == 0
+    assert journal.read(place) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
+    assert pod.sql(ANALYZED_ROWS) == "11"
 
 
 def interrupted(pod: Pod, command: Sequence[str], lock: str) -> int:

@@ -48,20 +48,12 @@ def on_role_change(arguments: Sequence[str]) -> int:
             finish.begin()
         _begin(["mend-indexes"])
         return status
-    server = connection.local()
-    conninfo = make_conninfo(**server)
+    conninfo = make_conninfo(**connection.local())
     _wait_for_primary(conninfo)
-    password = server.pop("password")
     if upgraded:
         finish.begin()
     else:
-        # A separate session survives when Patroni kills this callback for a newer event.
-        subprocess.Popen(
-            ["vacuumdb", "--all", "--analyze-only", "--quiet", "--maintenance-db", make_conninfo(**server)],
-            stdin=subprocess.DEVNULL,
-            env={**os.environ, "PGPASSWORD": password},
-            start_new_session=True,
-        )
+        _begin(["analyze"])
     _begin(["mend-indexes"])
     return status if repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)) else 1
 
@@ -83,7 +75,7 @@ def _set_up(human_role: str, conninfo: str) -> bool:
 
 
 def _begin(command: Sequence[str]) -> None:
-    """Start one of our commands in a separate session."""
+    """Start one of our commands in a separate session, because Patroni kills this callback for a newer event."""
     command = [sys.executable, "-m", "pgherd_instance", *command]
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 

@@ -6,7 +6,6 @@ Runs after the promotion, while clients are already connected. It is safe to rep
 from __future__ import annotations
 
 import logging
-import os
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -17,7 +16,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.bootstrap.post_init import UPDATED_HERE
-from pgherd_instance.server import connection, passwords
+from pgherd_instance.server import connection, passwords, statistics
 from pgherd_instance.server.restarts import repeat_after_restart
 from pgherd_instance.upgrade import journal, lock
 from pgherd_instance.upgrade.journal import Journal, Phase
@@ -68,7 +67,7 @@ def _finish() -> bool:
         return True
     errors = _update_extensions(make_conninfo(**server))
     if not entry.logical:  # a logical upgrade collects them before the switch
-        errors += update_statistics(server, entry.target)
+        errors += _update_statistics(entry.target)
     remove(place.old)
     since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
@@ -123,11 +122,7 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
     return ("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",)
 
 
-def update_statistics(server: dict[str, str], major: str) -> list[str]:
-    """Analyze all databases and return the errors. ``server`` has libpq keywords."""
-    environment, errors = {**os.environ, "PGPASSWORD": server.pop("password")}, []
-    for options in analyze_options(major):
-        analyze = ["vacuumdb", "--all", *options, "--quiet", "--maintenance-db", make_conninfo(**server)]
-        if status := subprocess.run(analyze, env=environment, stdin=subprocess.DEVNULL).returncode:
-            errors.append(f"vacuumdb --all {' '.join(options)} exited with status {status}; run it again")
-    return errors
+def _update_statistics(major: str) -> list[str]:
+    """Analyze all databases and return the errors."""
+    failed = [options for options in analyze_options(major) if not statistics.analyze(options)]
+    return [f"vacuumdb --all {' '.join(options)} failed; run it again" for options in failed]
