@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -27,8 +26,6 @@ from pgarchive.names import (
 from pgarchive.sentinel import Backup
 from pgarchive.store import PATIENCE, Store, StoredObject, open_store
 from pgarchive.wal import WalArchive
-
-logger = logging.getLogger(__name__)
 
 REQUESTS_AT_ONCE = 8
 
@@ -103,21 +100,6 @@ def read_contents(archive: Archive) -> Contents:
             # Without a backup the segment size is unknown, and may be smaller than the default.
             with contextlib.suppress(ValueError):
                 segments[Segment.parse(plain, size)] = stored.modified
-        elif is_history(plain):
-            number = int(plain.partition(".")[0], 16)
-            history = _history(archive, stored.name)
-            if history is not None:
-                timelines[number] = Timeline.parse(number, history)
+        elif is_history(plain) and (timeline := archive.wal.timeline(int(plain.partition(".")[0], 16))):
+            timelines[timeline.number] = timeline
     return Contents(found, segments, timelines, size, absences(archive))
-
-
-def _history(archive: Archive, name: str) -> str | None:
-    """Read a history file. Return None if it was encrypted with another key, like its backups. Raises Damaged."""
-    for codec in (archive.codec, archive.codec.without_encryption):
-        try:
-            return b"".join(codec.decode(name, archive.store.read(name))).decode()
-        except Damaged as error:
-            if not archive.codec.encrypts:
-                raise
-            logger.warning("%s", error)
-    return None

@@ -186,7 +186,7 @@ def has_one_key(archive: Archive, parent: Backup) -> bool:
 
 
 def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float) -> None:
-    """Wait until the backup's WAL is archived. Raises NotArchived."""
+    """Wait until the backup's WAL is archived. Raises NotArchived, Damaged."""
     deadline, pause = time.monotonic() + seconds, SHORTEST_PAUSE
     timeline = Timeline(BackupName.parse(backup.name).timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
@@ -203,7 +203,8 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
 def _copies(archive: Archive, backup: Backup, segment: Segment) -> Iterator[Segment]:
     """Yield a segment of the backup, then the files that replace it on later timelines.
 
-    If a promotion follows a replica's backup at once, the last segment is completed only on the new timeline.
+    If a promotion follows a replica's backup at once, the last segment is completed only on the new timeline. Like
+    PostgreSQL, this stops at the first timeline without a history file.
     """
     yield segment
     for candidate in count(segment.timeline + 1):

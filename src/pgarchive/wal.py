@@ -11,6 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import struct
 import threading
@@ -22,6 +23,8 @@ from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, Timeline, history_file, is_wal_file
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, open_store
+
+logger = logging.getLogger(__name__)
 
 _LONG_HEADER = struct.Struct("<HHIQIIQ")
 """The first page of a segment: magic, flags, timeline, address, remaining length, padding, system identifier."""
@@ -103,12 +106,21 @@ class WalArchive:
         return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
 
     def timeline(self, number: int) -> Timeline | None:
-        """Return a timeline's history, or None if its file is missing or unreadable. Raises Unavailable."""
-        try:
-            name, stored = self._open(history_file(number))
-            return Timeline.parse(number, b"".join(self._codec.decode(name, stored)).decode())
-        except (Missing, Damaged, ValueError):
-            return None
+        """Return a timeline's history, or None if its file is missing or encrypted with another key.
+
+        Raises Unavailable, Damaged.
+        """
+        for codec in (self._codec, self._codec.without_encryption):
+            try:
+                name, stored = self._open(history_file(number))
+                return Timeline.parse(number, b"".join(codec.decode(name, stored)).decode())
+            except Missing:
+                return None
+            except Damaged as error:
+                if not self._codec.encrypts:
+                    raise
+                logger.warning("%s", error)
+        return None
 
     def require_answer(self, seconds: float) -> None:
         """Raises Unavailable when the store does not answer within that time."""
