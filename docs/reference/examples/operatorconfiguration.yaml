@@ -23,9 +23,9 @@ configuration:
   # Only accept clusters named `<teamId>-<something>`, at most 58 characters and a DNS label; others
   # get the status `Invalid` and are not managed. An empty `teamId` is then an error, too.
   enable_team_id_clustername_prefix: false
-  # `host:port` of an etcd used by Patroni as DCS. Empty: Kubernetes itself is the DCS. Non-empty:
-  # `ETCD_HOST` is set instead of `DCS_ENABLE_KUBERNETES_API`, and `kubernetes_use_configmaps` is
-  # treated as false.
+  # `host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the Spilo
+  # image, because pgherd's image has no etcd client. Pods get `ETCD_HOST` instead of
+  # `DCS_ENABLE_KUBERNETES_API`, and `kubernetes_use_configmaps` is treated as false.
   etcd_host: "example"
   # Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false
   # in Endpoints, with a master service without selector. Scale clusters to one pod before a change:

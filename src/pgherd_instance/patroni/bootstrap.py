@@ -10,8 +10,8 @@ result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, a
 (:mod:`pgherd_instance.data.new_data`). It never releases another member's key: a second bootstrap would replace a
 cluster that already has clients with an empty one.
 
-**An answer is lost.** A member may take the key without learning that it did, and then waits for itself. So in
-Kubernetes, the same write names the member in the annotation :data:`OWNER`. This does not work with etcd as the DCS.
+**An answer is lost.** A member may take the key without learning that it did, and then waits for itself. So the
+same write names the member in the annotation :data:`OWNER`.
 
 **The pod is slow.** Patroni creates its roles in a session with a statement timeout of two seconds. If that expires, it
 discards the data, which for a clone may have taken hours to restore. It also logs the password.

@@ -43,8 +43,9 @@ class General(OptionSection):
     `Invalid` and are not managed. An empty `teamId` is then an error, too.
     """
     etcd_host: str = option("", schema_default=SAME)
-    """`host:port` of an etcd used by Patroni as DCS. Empty: Kubernetes itself is the DCS. Non-empty: `ETCD_HOST` is
-    set instead of `DCS_ENABLE_KUBERNETES_API`, and `kubernetes_use_configmaps` is treated as false.
+    """`host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the Spilo image, because
+    pgherd's image has no etcd client. Pods get `ETCD_HOST` instead of `DCS_ENABLE_KUBERNETES_API`, and
+    `kubernetes_use_configmaps` is treated as false.
     """
     kubernetes_use_configmaps: bool = option(True, schema_default=SAME)
     """Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false in Endpoints,
