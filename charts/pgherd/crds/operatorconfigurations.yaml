@@ -72,9 +72,9 @@ spec:
                   get the status `Invalid` and are not managed. An empty `teamId` is then an error, too.
               etcd_host:
                 type: string
-                description: '`host:port` of an etcd used by Patroni as DCS. Empty: Kubernetes itself is the DCS. Non-empty:
-                  `ETCD_HOST` is set instead of `DCS_ENABLE_KUBERNETES_API`, and `kubernetes_use_configmaps` is treated as
-                  false.'
+                description: '`host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the
+                  Spilo image, because pgherd''s image has no etcd client. Pods get `ETCD_HOST` instead of `DCS_ENABLE_KUBERNETES_API`,
+                  and `kubernetes_use_configmaps` is treated as false.'
                 default: ''
               kubernetes_use_configmaps:
                 type: boolean
