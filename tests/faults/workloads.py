@@ -19,6 +19,7 @@ from typing import Any
 import psycopg
 
 from clusters import IMPATIENT, Cluster
+from platforms import eventually
 
 Session = psycopg.Connection[Any]
 ACCOUNTS, EACH = 10, 1000
@@ -63,7 +64,7 @@ class Workload(ABC):
         """Count the acknowledged commits whose rows are not in the tables."""
 
     def __enter__(self) -> Workload:
-        with self._connect() as session:
+        with eventually(self._connect, "the client connects") as session:
             self.prepare(session)
         self._last = time.monotonic()
         self._thread.start()
