@@ -185,6 +185,9 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
         return second.log().partition("switching to the kept data")[2]
 
     wait("the keeper has decided", lambda: re.search("keeping the local data|Removing data", since_the_swap()), *made)
+    # A leader that was stopped within its loop publishes this when it continues, after the keeper has cleared it.
+    stale = {"optime": str(2**40), "failsafe": json.dumps({first.name: ""})}
+    pods.api.call("PATCH", "configmaps/late-leader", {"metadata": {"annotations": stale}})
     signal_all(patroni, signal.SIGCONT)
     assert "Removing data" not in since_the_swap()
     wait("the previous version serves", lambda: serves(second, SOURCE), *made)

@@ -8,8 +8,9 @@ after the ``ttl``, as after a crash.
 With synchronous replication, only members that have every acknowledged commit can be promoted, so the key is released
 at once. The same holds for a standby cluster, whose source has all commits.
 
-During a rollback, the key is also released at once, and no WAL position is published. It belongs to the abandoned data,
-and would make the member with the kept data look like a lagging replica forever.
+During a rollback, the key is also released at once, and the WAL position is cleared. It belongs to the abandoned data,
+and would make the member with the kept data look like a lagging replica forever. That member clears it too, but a
+leader that notices the rollback late publishes it again.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 
 from pgherd_instance.patroni.upgrades import has_other_data
+from pgherd_instance.upgrade.store import forget_position
 
 logger = logging.getLogger(__name__)
 
@@ -40,8 +42,12 @@ def install() -> None:
             )
             return False
 
+        def release_without_position(leader: Any, _last_lsn: int | None = None) -> bool:
+            forget_position(self.dcs)
+            return bool(release(leader))
+
         if has_other_data(self):
-            self.dcs.delete_leader = lambda leader, _last_lsn=None: release(leader)
+            self.dcs.delete_leader = release_without_position
             self.dcs.write_leader_optime = lambda _last_lsn: None
         else:
             self.dcs.delete_leader = release_if_received

@@ -86,18 +86,8 @@ class Store:
                 wait()
 
     def forget_position(self) -> None:
-        """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
-
-        Either could keep this member from becoming the leader. A leader that stopped last is alone in that list.
-        """
-        try:
-            self._dcs.write_leader_optime(0)
-            if patch := getattr(self._dcs, "patch_or_create", None):  # Kubernetes keeps it beside the lock
-                patch(self._dcs.leader_path, {"failsafe": None}, patch=True)
-            else:
-                self._dcs.write_failsafe({})
-        except Exception as error:  # as above
-            logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
+        """See :func:`forget_position`."""
+        forget_position(self._dcs)
 
     def forget_synchronous(self) -> None:
         """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
@@ -136,6 +126,22 @@ class Store:
             api.patch_namespaced_pod(self.name, namespace, body)
         except Exception as error:  # as above
             logger.warning("cannot annotate the pod with %s: %s", name, error)
+
+
+def forget_position(dcs: Any) -> None:
+    """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
+
+    Either could keep the member with the cluster's data from becoming the leader. A leader that stopped last is alone
+    in that list.
+    """
+    try:
+        if patch := getattr(dcs, "patch_or_create", None):  # Kubernetes keeps both beside the lock
+            patch(dcs.leader_path, {"optime": "0", "failsafe": None}, patch=True)
+        else:
+            dcs.write_status({"optime": 0})
+            dcs.write_failsafe({})
+    except Exception as error:  # each DCS has its own errors
+        logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
 
 
 def is_paused(cluster: Cluster) -> bool:
