@@ -168,10 +168,11 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     archives(third)
 
 
-def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods) -> None:
+@pytest.mark.parametrize("name", ["late", "killed"])
+def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods, name: str) -> None:
     """The keeper finds a primary that has the leader lock, and whose history differs from that of the kept data."""
     configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "ttl": PATIENCE}}}
-    first, second = made = cluster(pods, "late", 2, SPILO_CONFIGURATION=json.dumps(configuration))
+    first, second = made = cluster(pods, name, 2, SPILO_CONFIGURATION=json.dumps(configuration))
     assert upgrade(first, 2) == ""
     wait("the keeper follows", lambda: follows(second, TARGET), *made)
     wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
@@ -179,7 +180,7 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
     identifier = report(pods, second, "former-data")["identifier"]
     patroni = first.running("pgherd_instance.patroni")
     signal_all(patroni, signal.SIGSTOP)
-    pods.api.call("PATCH", "configmaps/late-config", {"metadata": {"annotations": {"initialize": identifier}}})
+    pods.api.call("PATCH", f"configmaps/{name}-config", {"metadata": {"annotations": {"initialize": identifier}}})
 
     def since_the_swap() -> str:
         return second.log().partition("switching to the kept data")[2]
@@ -187,8 +188,14 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
     wait("the keeper has decided", lambda: re.search("keeping the local data|Removing data", since_the_swap()), *made)
     # A leader that was stopped within its loop publishes this when it continues, after the keeper has cleared it.
     stale = {"optime": str(2**40), "failsafe": json.dumps({first.name: ""})}
-    pods.api.call("PATCH", "configmaps/late-leader", {"metadata": {"annotations": stale}})
-    signal_all(patroni, signal.SIGCONT)
+    pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": stale}})
+    if name == "killed":
+        first.end()
+        # The lock is not released, so it must expire.
+        pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": {"ttl": "5"}}})
+        first.start()
+    else:
+        signal_all(patroni, signal.SIGCONT)
     assert "Removing data" not in since_the_swap()
     wait("the previous version serves", lambda: serves(second, SOURCE), *made)
     is_sound(second, SOURCE)

@@ -101,6 +101,9 @@ def follow(place: Place, store: Store) -> None:
             logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
             # If the leader and the new data are lost, the user can roll back to this data.
             store.report_previous_data(major_of(place.data), own)
+            if cluster.leader and cluster.leader.name == store.name and desired in lineage.read(place.data):
+                # This leader was killed during a rollback, before it could clear the position of the abandoned data.
+                store.forget_position()
         waits = True
         wait()
 
