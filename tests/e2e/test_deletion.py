@@ -127,6 +127,35 @@ def test_the_newest_volume_is_that_of_member_0(machine: Platform) -> None:
     assert cluster.ask("SELECT answer FROM kept") == 42
 
 
+@pytest.mark.needs("faults")
+def test_a_replica_on_a_kept_volume_cannot_overtake_a_slow_member_0(machine: Platform) -> None:
+    """The replica stops first, so it lacks the last commits."""
+    machine.configure(kubernetes={**DEFAULTS, "enable_persistent_volume_claim_deletion": False})
+    cluster = Cluster(machine.api, "acid-tortoise").create(numberOfInstances=1)
+    first = f"{cluster.name}-0"
+    cluster.wait_settled(members=1)
+    cluster.change(numberOfInstances=2)
+    cluster.wait_settled(members=2)
+    try:
+        with cluster.connect() as session:
+            machine.fault("status", code=503, times=0, verb="delete", resource="pods", name=first)
+            delete(machine, cluster)
+            eventually(lambda: set(cluster.pods()) == {first}, "the replica has stopped")
+            session.execute("CREATE TABLE kept AS SELECT 42 AS answer")
+        machine.clear_faults()
+        eventually(lambda: machine.api.find(cluster.path) is None, "it is deleted")
+
+        machine.fault("status", code=503, times=0, pod=first)
+        cluster.create(numberOfInstances=2)
+        eventually(machine.struck, "member 0 waits for the API server")
+        if cluster.children("statefulsets", "apps/v1")[cluster.name]["spec"]["replicas"] > 1:
+            eventually(cluster.primary, "the replica wins the race")
+    finally:
+        machine.clear_faults()
+    cluster.wait_settled(members=2)
+    assert cluster.ask("SELECT answer FROM kept") == 42
+
+
 @pytest.mark.long
 def test_without_finalizers(machine: Platform) -> None:
     """The resource is removed at once. Protected children keep running and are adopted again.

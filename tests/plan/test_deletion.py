@@ -56,7 +56,8 @@ def drop(seen: Observed, told: Sequence[str]) -> Observed:
         kind: {name: view for name, view in found.items() if f"{kind}/{name}" not in gone}
         for kind, found in seen.children.items()
     }
-    return replace(seen, children=children)
+    instances = tuple(one for one in seen.instances if f"Pod/{one.name}" not in gone)
+    return replace(seen, children=children, instances=instances)
 
 
 def test_requested_operations_are_deleted_first() -> None:
@@ -141,7 +142,8 @@ def test_claims_and_secrets_stay_if_configured() -> None:
         seen = drop(seen, step)
         if "finalizer" in step[0]:
             break
-    assert not [line for line in told if "PersistentVolumeClaim" in line or "Secret" in line]
+    touched = {line.partition(" (")[0] for line in told if "PersistentVolumeClaim" in line or "Secret" in line}
+    assert touched == {"mark as the first to start on PersistentVolumeClaim/pgdata-acid-demo-0"}
     assert told[-1].startswith("remove the finalizer")
 
 

@@ -11,7 +11,7 @@ from golden.files import PASSWORD
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
 from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.last_leader import LED, POSTPONED
+from pgherd.plan.volumes.last_leader import ASLEEP, LED, POSTPONED
 from pgherd.planning.passes import plan_tear_down
 from plan.test_claims import claim
 from plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan
@@ -33,6 +33,32 @@ def claims(*ordinals: int, **led: str) -> list[dict[str, Any]]:
 def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni: str = "", **more: Any) -> Plan:
     around = {"metadata": deleted(), "extra": claims(0, 1) if extra is None else extra, "patroni": patroni}
     return plan_tear_down(observed(members, **around, **more), configuration(**options), NOW).plan
+
+
+def after(made: Plan, kept: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the claims with the annotations that the plan writes."""
+    for step in made.effects:
+        for metadata in (one["metadata"] for one in kept if one["metadata"]["name"] == getattr(step, "name", "")):
+            annotations = metadata.get("annotations", {}) | step.patch["metadata"]["annotations"]
+            metadata["annotations"] = {key: value for key, value in annotations.items() if value}
+    return kept
+
+
+def test_a_new_cluster_starts_member_0_alone_if_it_was_the_last_leader() -> None:
+    def first_members(kept: list[dict[str, Any]]) -> int:
+        made = plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything")
+        manifests = (getattr(step, "manifest", {}) for step in made.effects)
+        return next(one["spec"]["replicas"] for one in manifests if one.get("kind") == "StatefulSet")
+
+    assert first_members(after(deletion([LEADER, REPLICA]), claims(0, 1))) == 1
+    assert first_members(claims(0, 1)) == 2, "without a mark, any volume may be the newest"
+
+
+def test_member_0_does_not_start_alone_after_a_failover_during_the_deletion() -> None:
+    kept = after(deletion([LEADER, REPLICA]), claims(0, 1))
+    assert ASLEEP in kept[0]["metadata"]["annotations"]
+    kept = after(deletion([REPLICA.but(state="stopped"), LEADER], extra=kept), kept)
+    assert [set(one["metadata"]["annotations"]) for one in kept] == [set(), {LED}]
 
 
 def test_the_leader_switches_over_to_the_member_that_would_start_first() -> None:
@@ -67,12 +93,12 @@ def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
 @pytest.mark.parametrize(
     ("members", "around"),
     [
-        ([LEADER, REPLICA], {}),
+        ([LEADER], {"extra": claims(0)}),
         ([REPLICA, LEADER], {"options": {}}),
         ([REPLICA, LEADER.but(state="stopped")], {}),
         ([REPLICA, LEADER], {"patroni": "no answer"}),
     ],
-    ids=["member 0 leads", "the volumes go", "no healthy leader", "unknown"],
+    ids=["one volume", "the volumes go", "no healthy leader", "unknown"],
 )
 def test_otherwise_the_cluster_is_deleted_as_usual(members: list[One], around: dict[str, Any]) -> None:
     assert effects(deletion(members, **around)) == ["delete StatefulSet/acid-demo"]
@@ -104,10 +130,10 @@ def test_a_later_leader_overrules_an_older_mark(leader: int, timeline: int) -> N
     members = [REPLICA.but(timeline=timeline, lag=10**9)]
     members.insert(leader, LEADER.but(timeline=timeline))
     older = {f"member_{1 - leader}": "4"}
-    mark = deletion(members, extra=claims(0, 1, **older)).effects[0]
-    assert mark.name == f"pgdata-acid-demo-{leader}"
+    made = deletion(members, extra=claims(0, 1, **older))
+    assert made.effects[0].name == f"pgdata-acid-demo-{leader}"
 
-    kept = claims(0, 1, **older, **{f"member_{leader}": mark.patch["metadata"]["annotations"][LED]})
+    kept = after(made, claims(0, 1, **older))
     assert effects(deletion(members, extra=kept)) == ["delete StatefulSet/acid-demo"], "the mark is written once"
     recreated = plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything")
     assert bool(effects(recreated, "pods")) is (leader == 0)

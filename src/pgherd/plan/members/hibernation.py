@@ -6,8 +6,9 @@ to member 0, scales down from the top and stops member 0 last. On wake-up, the o
 leader.
 
 The claim of member 0 is annotated (:data:`ASLEEP`) before that member stops. A crash leaves either a running member or
-the annotation, which also survives a replacement of the StatefulSet. A cluster that was stopped in another way has no
-annotation, and all of its members start together.
+the annotation, which also survives a replacement of the StatefulSet. A deletion that keeps the volumes writes it too
+(:mod:`pgherd.plan.volumes.last_leader`). A cluster that was stopped in another way has no annotation, and all of its
+members start together.
 """
 
 from __future__ import annotations
@@ -17,9 +18,7 @@ from collections.abc import Iterator
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
-
-ASLEEP = "pgherd.io/asleep"
-"""Annotation on the claim of member 0: it was the leader at hibernation, and there has been no leader since."""
+from pgherd.plan.volumes.last_leader import ASLEEP, mark_member_0
 
 
 def wakes_alone(cluster: Cluster) -> bool:
@@ -33,25 +32,11 @@ def plan_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObject]:
     claim, statefulset = _claim(cluster), cluster.observed.statefulset
     if claim is None:
         return
-    marked = ASLEEP in claim.metadata.annotations
     if cluster.postgresql.spec.hibernated:
-        ends = statefulset is not None and statefulset.spec.replicas > 0 and replicas == 0
-        if marked or not ends:
-            return
-        reason, what, value = "member 0 has every row, so it wakes first", "mark as the newest data", "true"
-    elif marked and not wakes_alone(cluster):
-        reason, what, value = "the cluster is awake", "remove the hibernation mark", None
-    else:
-        return
-    yield PatchObject(
-        reason=reason,
-        kind="PersistentVolumeClaim",
-        namespace=claim.metadata.namespace,
-        name=claim.metadata.name,
-        patch={"metadata": {"annotations": {ASLEEP: value}}},
-        what=what,
-        uid=claim.metadata.uid,
-    )
+        if statefulset is not None and statefulset.spec.replicas > 0 and replicas == 0:
+            yield from mark_member_0(claim, "member 0 has every row, so it wakes first", starts_first=True)
+    elif not wakes_alone(cluster):
+        yield from mark_member_0(claim, "the cluster has a leader", starts_first=False)
 
 
 def _claim(cluster: Cluster) -> PersistentVolumeClaim | None:

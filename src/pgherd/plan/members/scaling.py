@@ -67,7 +67,7 @@ def plan_scale(cluster: Cluster) -> Scale:
     if cluster.postgresql.spec.hibernated and current:
         return _fall_asleep(cluster, current)
     if desired and wakes_alone(cluster):
-        reason = "member 0 was the leader before hibernation, so it starts first"
+        reason = "member 0 was the last leader, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired >= current or desired == 0:
         replicas = members_with_data_first(cluster, current, desired)

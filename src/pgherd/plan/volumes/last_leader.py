@@ -1,12 +1,17 @@
 """Tracks which retained volume has the newest data, and whether a new cluster may start on these volumes.
 
-A StatefulSet starts member 0 first. With retained data and no Patroni state, it promotes itself, and the others discard
-any rows that it lacks. This loses data if member 0 was a lagging replica.
+With retained data and no Patroni state, the first member that is up promotes itself, and the others discard any rows
+that it lacks. Replicas stop before the leader, so each of them may lack rows. A StatefulSet can run only member 0
+alone.
 
 Invariant: a cluster that is deleted with its volumes retained first switches over to member 0, if that member has every
-acknowledged row. Otherwise the leader's volume is marked (:data:`LED`). A new cluster that finds such a mark, or finds
-volumes but none for member 0, starts no member until the user decides. The operator cannot decide, because it cannot
-inspect a volume without starting PostgreSQL on it.
+acknowledged row. A new cluster then starts member 0 alone, as after a hibernation. Otherwise the leader's volume is
+marked (:data:`LED`). A new cluster that finds such a mark, or finds volumes but none for member 0, starts no member
+until the user decides. The operator cannot decide, because it cannot inspect a volume without starting PostgreSQL on
+it.
+
+Members on volumes without any mark start together. Any of them may be the newest, and Patroni compares those that are
+up.
 """
 
 from __future__ import annotations
@@ -27,10 +32,13 @@ from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
+ASLEEP = "pgherd.io/asleep"
+"""Annotation on the claim of member 0: it was the leader at hibernation or deletion, and no member has led since."""
 LED = "pgherd.io/led"
 """Annotation on the leader's claim at deletion. The highest value wins; see :func:`_winning_mark`."""
 POSTPONED = "pgherd.io/switchover-postponed"
 """Annotation beside it, while the switchover waits for member 0 to become synchronous."""
+WAS_LEADER = "was the leader when the cluster was deleted, and the volumes stay"
 RECHECK = 10.0
 
 
@@ -46,6 +54,8 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
     is_due = _is_due(observed, leader)
     postponed = bool(awaits_member_0(observed, config))
     yield from _mark_newest(observed, leader, postponed=postponed)
+    if len(kept := kept_claims(observed)) > 1 and 0 in kept:
+        yield from mark_member_0(kept[0], f"{leader.name} {WAS_LEADER}", starts_first=leader.ordinal == 0)
     if postponed:
         yield Wait(reason="member 0 becomes the synchronous standby once the other replicas are gone", seconds=RECHECK)
     elif leader.ordinal and leader.is_healthy and is_due and isinstance(patroni, PatroniCluster):
@@ -99,13 +109,28 @@ def _mark_newest(observed: Observed, leader: Instance, *, postponed: bool) -> It
     desired = {LED: _winning_mark(leader, kept), POSTPONED: "true" * postponed}
     if changes := {key: value or None for key, value in desired.items() if present.get(key, "") != value}:
         yield PatchObject(
-            reason=f"{leader.name} was the leader when the cluster was deleted, and the volumes stay",
+            reason=f"{leader.name} {WAS_LEADER}",
             kind="PersistentVolumeClaim",
             namespace=observed.key.namespace,
             name=f"pgdata-{leader.name}",
             patch={"metadata": {"annotations": changes}},
             what="mark as the newest data",
         )
+
+
+def mark_member_0(claim: PersistentVolumeClaim, reason: str, *, starts_first: bool) -> Iterator[PatchObject]:
+    """Add or remove :data:`ASLEEP` on the claim of member 0, unless it is already as desired."""
+    if starts_first == (ASLEEP in claim.metadata.annotations):
+        return
+    yield PatchObject(
+        reason=reason,
+        kind="PersistentVolumeClaim",
+        namespace=claim.metadata.namespace,
+        name=claim.metadata.name,
+        patch={"metadata": {"annotations": {ASLEEP: "true" if starts_first else None}}},
+        what="mark as the first to start" if starts_first else "remove the mark of the first to start",
+        uid=claim.metadata.uid,
+    )
 
 
 def _winning_mark(leader: Instance, kept: Mapping[int, PersistentVolumeClaim]) -> str:
@@ -142,7 +167,8 @@ def why_not_start(cluster: Cluster) -> str:
     return (
         f"{name}-{last} was the leader when the earlier cluster was deleted. Member 0 starts first and may "
         f"lack rows, which would be lost. Replace pgdata-{name}-0 with a copy of pgdata-{name}-{last}, or accept "
-        f"the loss. Then remove the annotation {LED} from pgdata-{name}-{last}"
+        f"the loss. Set numberOfInstances to 1 for the first start. Then remove the annotation {LED} from "
+        f"pgdata-{name}-{last}"
     )
 
 
