@@ -12,6 +12,7 @@
 * ``leader_key``: a stopping primary keeps the leader key unless a replica has all commits.
 * ``leader_race``: the loser of a race for the leader lock cannot overwrite the winner.
 * ``missed_settings``: settings that change during startup are applied afterwards.
+* ``quorum_votes``: a restarted replica votes only after it has replayed its WAL.
 * ``reinitialize``: a member that cannot follow the leader (``divergence``, ``missing_wal``) is reinitialized.
 * ``replayed_settings``: a replica starts with the limits that old WAL requires.
 * ``short_lock``: the ``ttl`` may be as short as ten seconds.

@@ -22,6 +22,7 @@ CHANGES = (
     "leader_key",
     "leader_race",
     "missed_settings",
+    "quorum_votes",
     "upgrades",
     "reinitialize",
     "replayed_settings",
