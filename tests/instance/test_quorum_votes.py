@@ -19,13 +19,18 @@ def test_a_replica_does_not_vote_before_it_has_replayed_its_wal(pods: Pods) -> N
     configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
     primary, behind, ahead = made = cluster(pods, "vote", 3, SPILO_CONFIGURATION=json.dumps(configuration))
     replicas = (behind, ahead)
+    quorum = {"leader": primary.name, "quorum": "1", "sync_standby": f"{behind.name},{ahead.name}"}
+
+    def has_voters() -> bool:
+        return any(one["metadata"].get("annotations") == quorum for one in pods.api.call("GET", "configmaps")["items"])
+
+    wait("both replicas are voters", has_voters, *made)
     primary.configure({"postgresql": {"recovery_conf": {"recovery_min_apply_delay": "1h"}}})
     wait("replay is delayed", lambda: all(pod.sql("SHOW recovery_min_apply_delay") == "1h" for pod in replicas), *made)
     primary.sql("CREATE TABLE early ()")
     position = primary.sql("SELECT pg_current_wal_flush_lsn()")
     voters = f"SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND flush_lsn >= '{position}'"
     wait("both replicas have the early commit", lambda: primary.sql(voters) == "2", *made)
-    quorum = pods.api.call("GET", "configmaps/vote-sync")["metadata"]["annotations"]
     behind.end()
     primary.sql("CREATE TABLE acknowledged AS SELECT 42 AS answer")
     primary.end()
