@@ -61,7 +61,9 @@ def test_encrypted_data_can_be_read_only_with_the_key(keys: dict[str, str]) -> N
 def test_a_truncated_or_changed_stream_is_an_error(keys: dict[str, str]) -> None:
     codec = codec_of({**keys, "WALG_COMPRESSION_METHOD": "none"})
     stored = b"".join(codec.encode(CONTENT))
-    for damaged in (b"", stored[:5], stored[: len(stored) // 2], stored[:-1], stored[:500] + b"!" + stored[501:]):
+    # The ciphertext is random, so a fixed replacement would equal the original byte in one of 256 runs.
+    changed = stored[:500] + bytes([stored[500] ^ 1]) + stored[501:]
+    for damaged in (b"", stored[:5], stored[: len(stored) // 2], stored[:-1], changed):
         with pytest.raises(Damaged, match="part"):
             list(codec.decode("part", [damaged]))
 
