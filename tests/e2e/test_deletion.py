@@ -156,6 +156,62 @@ def test_a_replica_on_a_kept_volume_cannot_overtake_a_slow_member_0(machine: Pla
     assert cluster.ask("SELECT answer FROM kept") == 42
 
 
+def deleted_with_kept_volumes(machine: Platform, name: str) -> Cluster:
+    """Create and delete a cluster. Both of its volumes stay and have the table ``kept``."""
+    machine.configure(kubernetes={**DEFAULTS, "enable_persistent_volume_claim_deletion": False})
+    cluster = Cluster(machine.api, name).create(numberOfInstances=1)
+    cluster.wait_settled(members=1)
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE kept AS SELECT 42 AS answer")
+    cluster.change(numberOfInstances=2)
+    cluster.wait_settled(members=2)
+    delete(machine, cluster)
+    eventually(lambda: machine.api.find(cluster.path) is None, "it is deleted")
+    return cluster
+
+
+def start_without_member_0(machine: Platform, cluster: Cluster) -> None:
+    """Remove the annotation, as docs/changes.md says, and require that the replica takes over."""
+    reason = "member 0 was the last leader, so it starts first"
+    eventually(lambda: cluster.pods() and reason in cluster.condition("Progressing").get("message", ""), reason)
+    assert set(cluster.pods()) == {f"{cluster.name}-0"}
+    claim = f"{machine.core}/persistentvolumeclaims/pgdata-{cluster.name}-0"
+    machine.api.merge(claim, {"metadata": {"annotations": {"pgherd.io/asleep": None}}})
+    eventually(lambda: cluster.primary() == f"{cluster.name}-1", "the replica is the primary")
+    assert eventually(lambda: cluster.ask("SELECT answer FROM kept"), "the Service leads to the replica") == 42
+
+
+@pytest.mark.long
+@pytest.mark.needs("faults")
+def test_a_replica_on_a_kept_volume_can_replace_a_damaged_member_0(machine: Platform) -> None:
+    cluster = deleted_with_kept_volumes(machine, "acid-damaged")
+    segments = list(machine.volume(f"{cluster.name}-0").glob("**/pg_wal/0*"))
+    assert segments
+    for segment in segments:
+        segment.unlink()
+    cluster.create(numberOfInstances=2)
+    start_without_member_0(machine, cluster)
+    cluster.wait_settled(members=2)
+
+
+@pytest.mark.long
+@pytest.mark.needs("faults")
+def test_a_replica_on_a_kept_volume_can_replace_a_dead_member_0(machine: Platform) -> None:
+    cluster = deleted_with_kept_volumes(machine, "acid-dead")
+    first = f"{cluster.name}-0"
+    with machine.staying_dead(first):
+        machine.fault("status", code=503, times=0, pod=first)
+        cluster.create(numberOfInstances=2)
+        eventually(lambda: first in cluster.pods() and machine.pids(first), "member 0 has started")
+        machine.kill_pod(first)
+        machine.settings(kubernetes={"pod_management_policy": "parallel"})
+        try:
+            start_without_member_0(machine, cluster)
+        finally:
+            machine.settings(kubernetes={"pod_management_policy": "ordered_ready"})
+    cluster.wait_settled(members=2)
+
+
 @pytest.mark.long
 def test_without_finalizers(machine: Platform) -> None:
     """The resource is removed at once. Protected children keep running and are adopted again.
