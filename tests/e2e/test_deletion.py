@@ -200,6 +200,7 @@ def test_a_replica_on_a_kept_volume_can_replace_a_dead_member_0(machine: Platfor
     cluster = deleted_with_kept_volumes(machine, "acid-dead")
     first = f"{cluster.name}-0"
     with machine.staying_dead(first):
+        # Without the API server, member 0 cannot become the leader before it is killed.
         machine.fault("status", code=503, times=0, pod=first)
         cluster.create(numberOfInstances=2)
         eventually(lambda: first in cluster.pods() and machine.pids(first), "member 0 has started")
