@@ -29,6 +29,7 @@ def check_step(team: Team) -> None:
     wait_until_healthy(team.cluster)
     _check_logins(team)
     team.application.wait_for_write()
+    _wait_for_replay(team)
     ledger = team.application.ledger
     ledger.check_current(ledger.expected(), team.rows())
     _check_standby(team)
@@ -59,6 +60,17 @@ def wait_until_healthy(cluster: Cluster) -> None:
 
     cluster.wait_settled(members=spec["numberOfInstances"])
     eventually(lambda: replicates() and cluster.settled(), f"{cluster.name} has one leader and streaming replicas")
+
+
+def _wait_for_replay(team: Team) -> None:
+    """Require that all replicas replay the primary's WAL. A diverged one reports ``streaming`` while it connects."""
+    position = team.ask("SELECT pg_current_wal_flush_lsn()")
+    replayed = f"""
+        SELECT count(*) FROM pg_stat_replication
+        WHERE application_name ~ '^{team.name}-[0-9]+$' AND state = 'streaming' AND replay_lsn >= '{position}'
+    """
+    eventually(lambda: team.ask(replayed, role="postgres") == team.members - 1, "all replicas replay the primary's WAL")
+    wait_until_healthy(team.cluster)
 
 
 def _check_logins(team: Team) -> None:
