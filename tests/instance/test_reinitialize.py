@@ -105,7 +105,7 @@ def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
         first.start()
         if small:
             wait("the first waits for room", lambda: "a new copy needs" in waits_for_copy(first), first, second)
-            assert (first.data / "PG_VERSION").exists()
+            assert (first.data / "global/pg_control").exists(), "pg_rewind failed before it changed the data"
             (volume / "filler").unlink()
         wait("the first streams", first.is_streaming, first, second)
         wait("it has the leader's rows", lambda: first.sql("SELECT count(*) FROM rows") == "200000", first)

@@ -8,6 +8,7 @@
 * ``failed_start``: members report why PostgreSQL does not start.
 * ``full_volume``: the database is read-only while its volume is nearly full.
 * ``handover``: a stopping primary releases the leader lock without fixed pauses.
+* ``interrupted_rewind``: PostgreSQL does not start on partly rewound data.
 * ``keepalive``: the supervisor is Patroni's watchdog.
 * ``leader_key``: a stopping primary keeps the leader key unless a replica has all commits.
 * ``leader_race``: the loser of a race for the leader lock cannot overwrite the winner.

@@ -18,6 +18,7 @@ CHANGES = (
     "failed_start",
     "full_volume",
     "handover",
+    "interrupted_rewind",
     "keepalive",
     "leader_key",
     "leader_race",

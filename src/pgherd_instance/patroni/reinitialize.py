@@ -2,7 +2,7 @@
 
 The causes are:
 
-* ``pg_rewind`` failed. After a full disk, the data may be half rewound.
+* ``pg_rewind`` failed, or was interrupted (``interrupted_rewind``).
 * The data belongs to another history (``divergence``).
 * The WAL needed to catch up is gone (``missing_wal``).
 * The control file is missing, so PostgreSQL cannot start.
@@ -15,7 +15,8 @@ hold the leader lock, and its databases must fit on the volume once the old data
 discarded the same rows: those written after the histories diverged.
 
 Until then the member is not started, because it may mix pages of both histories. Its tag ``waits_for_copy`` gives the
-reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without a leader, Patroni behaves as usual.
+reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without a leader, Patroni starts the member as
+usual if it has a control file.
 
 A leader with another system identifier is never a better copy. At the start of a rollback, it serves the abandoned data
 until its next cycle. The member that has swapped in the kept data has the only copy, and must not rewind or delete it.
@@ -139,7 +140,11 @@ def is_archived(postgresql: Any, command: str, name: str) -> bool:
 def reinitialize(ha: Any) -> str | None:
     """Reinitialize if that is safe. Return the cycle's log message, or None to leave the decision to Patroni."""
     leader = ha.cluster.leader
-    if ha.is_paused() or ha.is_standby_cluster() or not (leader and leader.conn_url) or ha.has_lock(False):
+    if ha.is_paused() or ha.is_standby_cluster() or ha.has_lock(False):
+        return None
+    if not (leader and leader.conn_url):
+        if lacks_control_file(Path(ha.state_handler.data_dir)):
+            setattr(ha, OBSTACLE, "its data is incomplete, and there is no leader to copy")
         return None
     obstacle = find_obstacle(ha, leader)
     setattr(ha, OBSTACLE, obstacle)

@@ -1,0 +1,89 @@
+"""Keeps PostgreSQL from starting on partly rewound data.
+
+``pg_rewind`` truncates files before it fetches their content, and updates the control file last. If it stops in
+between, because the leader or this pod dies, the damaged data looks like a cleanly stopped server. Patroni would start
+it and could promote it. The intact members would then be rewound from the damaged one.
+
+So a fingerprint of the data is stored before ``pg_rewind`` runs. If the databases' files have changed afterwards, but
+the control file has not, the control file is renamed. PostgreSQL then cannot start, and the member is reinitialized
+once there is a better copy (``reinitialize``). If ``pg_rewind`` stopped before its first change, the data stays usable.
+
+Standby clusters are left to Patroni, which repeats the rewind. Their members cannot be reinitialized automatically.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+import os
+from pathlib import Path
+from typing import Any
+
+import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
+from patroni.ha import Ha
+from patroni.postgresql.rewind import Rewind
+
+from patroni import global_config
+from pgherd_instance.upgrade.journal import sync, write_durably
+from pgherd_instance.upgrade.place import CONTROL
+
+logger = logging.getLogger(__name__)
+
+FINGERPRINT = "before_rewind"
+"""File beside the data directory. Inside it, ``pg_rewind`` would remove the file."""
+DISABLED_CONTROL = f"{CONTROL}.partly_rewound"
+
+
+def install() -> None:
+    """Patch Patroni before it starts."""
+    rewind, cycle = Rewind.pg_rewind, Ha._run_cycle
+
+    def rewind_with_fingerprint(self: Any, connection: Any) -> Any:
+        try:
+            if not global_config.is_standby_cluster:
+                store_fingerprint(Path(self._postgresql.data_dir))
+        except OSError as error:
+            logger.error("cannot prepare pg_rewind: %s", error)
+            return False
+        return rewind(self, connection)
+
+    def run_cycle(self: Any) -> Any:
+        if not self._async_executor.busy and disable_if_damaged(Path(self.state_handler.data_dir)):
+            logger.error("pg_rewind did not finish and has damaged the data; renamed its control file")
+            self.state_handler._sysid = ""  # with the cached value, Patroni would keep trying to start PostgreSQL
+        return cycle(self)
+
+    Rewind.pg_rewind, Ha._run_cycle = rewind_with_fingerprint, run_cycle
+
+
+def store_fingerprint(data: Path) -> None:
+    """Record the state of the data before ``pg_rewind`` runs."""
+    write_durably(data.with_name(FINGERPRINT), f"{_control_digest(data)} {_files_digest(data)}")
+
+
+def disable_if_damaged(data: Path) -> bool:
+    """Rename the control file and return True if the last ``pg_rewind`` changed the data without finishing."""
+    fingerprint = data.with_name(FINGERPRINT)
+    if not os.path.exists(fingerprint):  # unlike Path.exists, it leaves a failed volume to Patroni
+        return False
+    control, _, files = fingerprint.read_text().partition(" ")
+    # Another control file means that the rewind finished, or that the directory was replaced.
+    is_damaged = (data / CONTROL).exists() and control == _control_digest(data) and files != _files_digest(data)
+    if is_damaged:
+        (data / CONTROL).rename(data / DISABLED_CONTROL)
+        sync((data / CONTROL).parent)
+    fingerprint.unlink()
+    return is_damaged
+
+
+def _control_digest(data: Path) -> str:
+    return hashlib.sha256((data / CONTROL).read_bytes()).hexdigest()
+
+
+def _files_digest(data: Path) -> str:
+    """Hash the names, sizes and modification times in ``base``, where ``pg_rewind`` makes its first changes."""
+    digest = hashlib.sha256()
+    for file in sorted(data.glob("base/*/*")):
+        status = file.lstat()
+        digest.update(b"%s %d %d\n" % (bytes(file.relative_to(data)), status.st_size, status.st_mtime_ns))
+    return digest.hexdigest()
