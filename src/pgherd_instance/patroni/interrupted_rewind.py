@@ -82,8 +82,11 @@ def _control_digest(data: Path) -> str:
 
 def _files_digest(data: Path) -> str:
     """Hash the names, sizes and modification times in ``base``, where ``pg_rewind`` makes its first changes."""
-    digest = hashlib.sha256()
-    for file in sorted(data.glob("base/*/*")):
-        status = file.lstat()
-        digest.update(b"%s %d %d\n" % (bytes(file.relative_to(data)), status.st_size, status.st_mtime_ns))
-    return digest.hexdigest()
+    digest = 0  # XOR needs no sorted list, which could have millions of files
+    for database in filter(Path.is_dir, data.glob("base/*")):
+        with os.scandir(database) as files:
+            for file in files:
+                status = file.stat(follow_symlinks=False)
+                text = f"{database.name}/{file.name} {status.st_size} {status.st_mtime_ns}"
+                digest ^= int.from_bytes(hashlib.sha256(os.fsencode(text)).digest(), "big")
+    return f"{digest:x}"
