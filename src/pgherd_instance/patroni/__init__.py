@@ -18,6 +18,7 @@
 * ``replayed_settings``: a replica starts with the limits that old WAL requires.
 * ``short_lock``: the ``ttl`` may be as short as ten seconds.
 * ``slowness``: members publish their current incident.
+* ``standby_timeline``: a standby leader that does not stream publishes its current timeline.
 * ``startup_time``: Patroni and PostgreSQL start faster.
 * ``termination``: SIGTERM cannot cause a deadlock.
 * ``upgrades``: support for major upgrades.

@@ -29,6 +29,7 @@ CHANGES = (
     "replayed_settings",
     "short_lock",
     "slowness",
+    "standby_timeline",
     "termination",
     "wal_summaries",
 )
