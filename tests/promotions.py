@@ -4,7 +4,8 @@ Invariant: a member leads only if it has every acknowledged row, and a cluster i
 check this, because a member first takes the leader key and only then updates ``sync`` and ``history`` (spec instance
 2.1).
 
-* With synchronous replication, the new leader was in ``sync`` when it was promoted.
+* With synchronous replication, the new leader was in ``sync`` when it was promoted. A standby cluster has no
+  synchronous members, although Patroni leaves ``sync`` as it was before the demotion.
 * Its timeline starts at most ``maximum_lag_on_failover`` behind the previous leader's last reported position.
 * The system identifier changes only during a pause, as in an upgrade.
 
@@ -94,6 +95,8 @@ def _failover(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[str]
 
 def _configuration(cluster: Cluster, annotations: Mapping[str, str]) -> Iterator[str]:
     dynamic = json.loads(annotations.get("config") or "{}")
+    if dynamic.get("standby_cluster"):
+        cluster.synchronous = frozenset()
     identifier = annotations.get("initialize") or ""
     known = identifier in ("", *cluster.identifiers) or not cluster.identifier
     if not known and not dynamic.get("pause"):

@@ -30,6 +30,7 @@ def failover(member: str, name: str = "") -> tuple[str, dict[str, str]]:
 
 
 BEGIN = (config(), leader("acid-a-0"))
+DEMOTED = config(standby_cluster={"host": "acid-b"})
 
 
 @pytest.mark.parametrize(
@@ -44,6 +45,8 @@ BEGIN = (config(), leader("acid-a-0"))
         ([sync("acid-a-0", "acid-a-1"), failover("acid-a-2"), leader("acid-a-2")], []),
         ([sync("acid-a-0", ""), failover("acid-a-2", "acid-a-0"), leader("acid-a-2")], ["acid-a-2 leads after"]),
         ([sync("", ""), leader("acid-a-2")], []),
+        ([sync("acid-a-0", "acid-a-1"), DEMOTED, leader("acid-a-2")], []),
+        ([DEMOTED, config(), sync("acid-a-0", "acid-a-1"), leader("acid-a-2")], ["acid-a-2 leads after"]),
         ([config("8")], ["its data 7 were replaced by others, 8"]),
         ([config("7", pause=True), config("8", pause=True)], []),
         ([config("8", pause=True), config("8"), config("7")], []),
