@@ -12,14 +12,16 @@ import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from statistics import median
 from zoneinfo import ZoneInfo
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Locator, Page, expect
 
 from attached import WRITE, Attached
 from browser import LARGEST, MILLISECONDS, SMALLEST, Visitor, complaints, shuts_out, visiting
 from clusters import SYNCHRONOUS, Cluster
+from pgherd.forecast.durations import in_words
 from pgherd.history.pages import history_of, load
 from pgherd.history.sentences import deviations, reason
 from platforms import Platform, eventually, platform
@@ -105,14 +107,18 @@ def done_as(cluster: Cluster, plan: list[str], entries: int) -> None:
     assert deviations(entry) == ((), ())
 
 
-def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
-    """Lower the memory limit in the form. True if writes paused once, and no longer than the page announced."""
-    entries = len(shop.history())
+def lower_memory(page: Page, memory: str) -> Locator:
+    """Enter a lower memory limit in the form, and return what the page announces."""
     page.get_by_label("Memory limit", exact=True).fill(memory)
     page.get_by_label("Memory limit", exact=True).press("Tab")
     expect(page.locator("#consequence")).to_contain_text("Writes pause once", timeout=MILLISECONDS)
-    announced = re.search(r"for about (\d+) s", page.locator("#consequence").inner_text())
-    assert announced
+    return page.locator("#consequence")
+
+
+def is_pause_measured_well(page: Page, shop: Cluster, memory: str) -> bool:
+    """Apply a lower memory limit. True if a client and the history agree on the pause within a factor of two."""
+    entries = len(shop.history())
+    lower_memory(page, memory)
     page.get_by_role("button", name="Review the plan").click()
     plan = promised(page)
     assert len(plan) == 3, "each member is recreated, and the primary is moved between"
@@ -123,17 +129,20 @@ def change_memory(page: Page, shop: Cluster, memory: str) -> bool:
         done_as(shop, plan, entries)
         used = client.used
         eventually(lambda: client.used > used, "it writes again")
-    logger.info("writes stopped for %.1f s, announced were %s s", client.pause, announced[1])
-    return client.cuts <= 1 and client.pause <= int(announced[1])
+    measured = shop.history()[-1].paused
+    logger.info("%s s in the history; %.1f s and %d lost sessions at the client", measured, client.pause, client.cuts)
+    return client.cuts <= 1 and measured is not None and measured / 2 <= client.pause <= measured * 2
 
 
 def test_a_form_predicts_the_client_impact(visitor: Visitor, shop: Cluster) -> None:
-    """Other load can only lengthen a pause, so one of a few attempts is enough.
+    """The form announces the pause that earlier changes caused, so the test does not depend on the machine's speed.
 
-    Each announcement uses the durations of the previous attempts.
+    Other load can stall the client or the measurement, so one of a few attempts is enough.
     """
-    tries = (visitor.open(path(shop, "/edit")) for _ in range(5))
-    assert any(change_memory(page, shop, f"{999 - number}Mi") for number, page in enumerate(tries))
+    edit = path(shop, "/edit")
+    assert any(is_pause_measured_well(visitor.open(edit), shop, f"{999 - number}Mi") for number in range(5))
+    usual = median(entry.paused for entry in shop.history() if entry.paused)
+    expect(lower_memory(visitor.open(edit), "990Mi")).to_contain_text(f"for about {in_words(usual)}.")
 
 
 def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -> None:
