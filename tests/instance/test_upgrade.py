@@ -71,7 +71,7 @@ def upgrade(pod: Pod, members: int, *options: str, target: int = TARGET) -> str:
         return pod.run(f"PGVERSION={target}", *command)
     except subprocess.CalledProcessError as error:
         errors = [line for line in error.stderr.splitlines() if " ERROR " in line or line.startswith("psycopg")]
-        return f"{error.returncode}: {errors or error.stderr}"
+        return f"{error.returncode}: " + ("\n".join(errors) or error.stderr)
 
 
 def report(pods: Pods, pod: Pod, name: str = "upgrade") -> dict[str, Any]:
