@@ -18,6 +18,8 @@ from pathlib import Path
 
 from pgarchive import full, incremental, restart_point, server, tar
 from pgarchive.archive import Archive, backups
+from pgarchive.archiver.standby import recall_wal
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.codec import Codec
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
@@ -101,6 +103,10 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
         was_due = isinstance(parent, Backup)
         backup = full.back_up(archive, data, conninfo, replace(policy.copy, no_increment=made if was_due else ""))
     logger.info("%s: %d bytes, %d in the archive", backup.name, backup.uncompressed_size, backup.compressed_size)
+    if identity.in_recovery:
+        # This covers an increment, and a segment that was being dropped when a full backup began.
+        first = Segment.parse(BackupName.parse(backup.name).start, identity.segment_size)
+        recall_wal(archive.wal, WalDirectory(data, ""), first, backup.finish_lsn)
     if identity.in_recovery and policy.primary:
         try:
             server.switch_wal(policy.primary)

@@ -22,6 +22,8 @@ from google_crc32c import extend as crc32c
 
 from pgarchive import server, tar
 from pgarchive.archive import Archive
+from pgarchive.archiver.standby import recall_wal
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.compression import Piece
 from pgarchive.data_directory import CONTROL, Found, walk
 from pgarchive.draft import Draft
@@ -58,6 +60,9 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
         with Draft(archive, BackupName(str(start.segment))) as draft:
+            if identity.in_recovery:
+                # The next restartpoint would remove these segments.
+                recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.replayed(connection))
             progress = Progress(f"storing {draft.name}", server.size(connection))
             _store_files(draft, _Queue(_without_new_tablespaces(walk(data), known)), options, progress)
             control = _read_control(data)

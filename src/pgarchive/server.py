@@ -115,6 +115,13 @@ def switch_wal(conninfo: str) -> None:
         connection.execute("SELECT pg_switch_wal()")
 
 
+@refusal("cannot read the replayed position")
+def replayed(connection: psycopg.Connection[tuple[object, ...]]) -> int:
+    """Return the position up to which a standby has replayed its WAL. Raises ServerError."""
+    ((position,),) = connection.execute("SELECT pg_last_wal_replay_lsn()::text").fetchall()
+    return parse_lsn(str(position))
+
+
 @refusal("cannot enter backup mode")
 def start(connection: psycopg.Connection[tuple[object, ...]], identity: Identity, label: str) -> Started:
     """Put the server into backup mode, after a checkpoint at full speed. Raises ServerError."""

@@ -141,8 +141,9 @@ class WalArchive:
             raise Unavailable(f"{self} did not answer within {seconds:.0f} s") from None
 
     def has_backups(self) -> bool:
-        """True if the archive has a base backup. Raises Unavailable."""
-        return any(stored.name.endswith(SENTINEL_SUFFIX) for stored in self._store.listing(BACKUP_DIRECTORY).objects)
+        """True if the archive has a base backup, even an unfinished one. Raises Unavailable."""
+        listing = self._store.listing(BACKUP_DIRECTORY)
+        return bool(listing.directories) or any(stored.name.endswith(SENTINEL_SUFFIX) for stored in listing.objects)
 
     def names(self, after: str = "") -> Iterator[str]:
         """The archived files whose names are greater than ``after``, sorted. Raises Unavailable."""

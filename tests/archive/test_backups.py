@@ -19,10 +19,13 @@ from archive.databases import Database, Source, place, restore_command, source
 from archive.extent import only_in_all
 from pgarchive import backup, full, recovery, restore, sentinel, server, tar
 from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.standby import is_settled
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.backup import NotArchived
 from pgarchive.choose import Choice, Target, choose
+from pgarchive.draft import Draft
 from pgarchive.full import Options
-from pgarchive.names import SEGMENT_SIZE, Segment
+from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
 from pgarchive.progress import listening
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
@@ -279,6 +282,36 @@ def test_a_backup_whose_last_segment_is_completed_after_a_promotion_is_restorabl
             backup.await_wal(archive, made, SEGMENT_SIZE, seconds=120)
             assert not archive.wal.has(str(Segment(1, made.finish_lsn // SEGMENT_SIZE, SEGMENT_SIZE)))
             assert isinstance(choose(read_contents(archive), Target(lsn=made.finish_lsn)), Choice)
+        primary.stop()
+
+
+@pytest.mark.parametrize("is_acknowledged", [False, True])
+def test_a_standby_with_its_own_archive_supplies_the_wal_of_its_first_backup(is_acknowledged: bool) -> None:
+    """The backup starts at the checkpoint of ``pg_basebackup``, in a segment that the standby has not streamed."""
+    with source(17) as original, place(17) as standby:
+        primary, archive = original.database, original.archive
+        primary.start()
+        copied = standby.program("pg_basebackup", "-D", standby.data, "-d", primary.conninfo, "-R", "-c", "fast")
+        assert copied.returncode == 0, copied.stderr
+        directory = WalDirectory(standby.data, "")
+        first = directory.segments()[0]
+        # It depends on timing whether pg_basebackup receives all of its last segment, and acknowledges it.
+        (directory.path / first).write_bytes((primary.data / "pg_wal" / first).read_bytes())
+        (directory.path / f"archive_status/{first}.done").touch()
+        if not is_acknowledged:
+            (directory.path / f"archive_status/{first}.done").unlink()
+        with standby.running(**{**original.archiving, "archive_mode": "always"}):
+            assert is_settled(archive.wal, directory, first), "WAL without a backup is dropped"
+            with Draft(archive, BackupName(first)):
+                assert not is_settled(archive.wal, directory, first), "an unfinished backup needs its WAL"
+            with primary.connect() as writer:
+                writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+                standby.replayed(writer)
+
+            made = backup.back_up(archive, standby.data, standby.conninfo, replace(FULL, primary=primary.conninfo))
+
+        assert made.name == f"base_{first}"
+        assert isinstance(choose(read_contents(archive), Target(lsn=made.finish_lsn)), Choice)
         primary.stop()
 
 

@@ -159,3 +159,22 @@ def test_a_standby_cluster_follows_the_archive(pods: Pods, folder: Path, source:
     wait("the standby leader runs", lambda: standby.patroni().get("role") == "standby_leader", standby)
     source.sql("INSERT INTO item VALUES (7)", "SELECT pg_switch_wal()")
     wait("the row arrives", lambda: standby.sql("SELECT count(*) FROM item WHERE n = 7") == "1", standby, source)
+
+
+@pytest.mark.long
+def test_the_first_backup_of_a_standby_cluster_is_restorable(pods: Pods) -> None:
+    """Its source makes no checkpoint meanwhile, so the backup needs WAL from before the standby's first start."""
+    origin = pods.make("quiet-0", MAJOR)
+    origin.start()
+    wait("the source leads", origin.is_primary, origin)
+    origin.sql("CREATE TABLE item (n int)", "ALTER SYSTEM SET checkpoint_timeout = '1d'", "SELECT pg_reload_conf()")
+    standby = pods.make("keeper-0", MAJOR, STANDBY_HOST=origin.address, **pods.archive("keeper"))
+    standby.start()
+
+    def status() -> dict[str, str]:
+        origin.sql("INSERT INTO item VALUES (1)", "SELECT pg_switch_wal()")
+        time.sleep(5)  # each attempt costs a WAL file
+        return dict(standby.patroni().get("tags", {}).get("archive", {}))
+
+    wait("the standby has a backup", lambda: has_backup(pods.folder / "archive-keeper", "keeper"), standby)
+    wait("the standby reports it as restorable", lambda: "since" in status(), standby)

@@ -7,6 +7,10 @@ therefore use ``archive_mode = always``, so that a standby keeps each file until
 Invariant: a standby's file is acknowledged once it is in the archive, whichever member uploaded it. The standby uploads
 a file itself if it is still missing after a minute: the primary is down or cannot reach the store. After a promotion it
 uploads immediately.
+
+There are two exceptions: WAL is dropped while the archive has no backup, and segments that ``pg_basebackup`` or
+``pg_rewind`` copied never become ready. In a standby cluster, no primary archives them either. ``recall_wal`` makes up
+for both when a backup needs these segments.
 """
 
 from __future__ import annotations
@@ -15,6 +19,7 @@ import time
 
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import Postponed
+from pgarchive.names import Segment
 from pgarchive.wal import WalArchive
 
 FOR_PRIMARY = 60.0
@@ -53,3 +58,18 @@ def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
         # A promotion is noticed at once.
         time.sleep(SHORTEST_PAUSE)
     return True
+
+
+def recall_wal(archive: WalArchive, directory: WalDirectory, first: Segment, replayed: int) -> None:
+    """Mark the complete segments from ``first`` on as ready, unless the archive has them. Raises Unavailable.
+
+    A standby's backup starts at its last restartpoint, so PostgreSQL still has them. ``replayed`` is a position that
+    the standby has reached. Reaching a segment's end is not enough: a WAL switch is replayed before its padding
+    has arrived.
+    """
+    for name in directory.segments():
+        segment = Segment.parse(name, first.size)
+        is_needed = segment.timeline == first.timeline and segment.number >= first.number
+        is_complete = segment.end < replayed or directory.is_acknowledged(name)
+        if is_needed and is_complete and not directory.waits_since(name) and not archive.has(name):
+            directory.make_ready(name)

@@ -19,7 +19,7 @@ from pgarchive.archiver.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
 
 MARKS = "archived"
-READY = ".ready"
+READY, DONE = ".ready", ".done"
 
 
 def marks_directory(location: str) -> str:
@@ -43,6 +43,19 @@ class WalDirectory:
             return []
         files = [name.removesuffix(READY) for name in names if name.endswith(READY)]
         return sorted(files, key=lambda name: (not is_history(name), name))
+
+    def segments(self) -> list[str]:
+        """Return the names of all segments, including the current one and those that are prepared for later."""
+        return sorted(filter(is_segment, os.listdir(self.path)))
+
+    def is_acknowledged(self, name: str) -> bool:
+        """True if PostgreSQL regards this complete file as archived."""
+        return (self.path / "archive_status" / f"{name}{DONE}").exists()
+
+    def make_ready(self, name: str) -> None:
+        """Let PostgreSQL keep this complete file until it is archived."""
+        (self.path / "archive_status" / f"{name}{READY}").touch()
+        (self.path / "archive_status" / f"{name}{DONE}").unlink(missing_ok=True)
 
     def waits_since(self, name: str) -> float:
         """Return the Unix time at which this file became ready, or 0 if it is not ready."""
