@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable
 
 import pytest
 
 from clusters import CONFIRMING, SYNCHRONOUS, Cluster, Writer
 from platforms import Platform, broken_invariants, eventually
+from system_processes import signal_all
 
 pytestmark = [
     pytest.mark.cluster,
@@ -48,6 +50,8 @@ def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster:
         survivor, *others = cluster.replicas()
         lost = [cluster.primary(), *others]
         volumes = {pod: shared.api.get(f"{claims}/pgdata-{pod}")["metadata"]["uid"] for pod in lost}
+        # Stop both first. If the replica were promoted in between, the survivor could not lead without approval.
+        signal_all([pid for pod in reversed(lost) for pid in shared.pids(pod)], signal.SIGSTOP)
         for pod in lost:
             shared.api.call("DELETE", f"{claims}/pgdata-{pod}")
             shared.kill_pod(pod)
@@ -58,5 +62,5 @@ def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster:
         for pod, volume in volumes.items():
             assert shared.api.get(f"{claims}/pgdata-{pod}")["metadata"]["uid"] != volume
         assert writer.lost() == set()
-    # The test deleted it, not the operator.
-    assert broken_invariants() == {f"{cluster.name}: the volume of {lost[0]}, which leads, was deleted"}
+    # The test deleted this volume, not the operator. The survivor may already have led by then.
+    assert broken_invariants() <= {f"{cluster.name}: the volume of {lost[0]}, which leads, was deleted"}

@@ -5,12 +5,14 @@ from __future__ import annotations
 import subprocess
 import sys
 from collections.abc import Callable
+from datetime import UTC, datetime
 
 import psycopg
 import pytest
 
 from clusters import Cluster, example
 from e2e.test_poolers import Client, answer, login, no_client_notices_a_switchover
+from pgherd_pooler.configuration import LONGEST_WAIT
 from platforms import Platform, eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-pooler-sidecars")]
@@ -36,16 +38,16 @@ def test_clients_of_a_sidecar_wait_for_a_switchover(shared: Platform, new_cluste
 
 
 class Visitor(Client):
-    """A client that reconnects for each transaction."""
+    """A client that reconnects for each transaction. It waits for as long as the pooler holds its login."""
 
     def _run(self) -> None:
         while not self._stop.wait(0.02):
             try:
-                with login(self._cluster, "-pooler") as session:
+                with login(self._cluster, "-pooler", timeout=LONGEST_WAIT) as session:
                     session.execute("SELECT pg_current_xact_id()")
                 self.done += 1
             except psycopg.Error as error:
-                self.errors.append(str(error))
+                self.errors.append(f"{datetime.now(UTC):%T.%f} {error}")
 
 
 @pytest.mark.long
@@ -65,4 +67,4 @@ def test_clients_keep_their_way_when_pgbouncer_moves(shared: Platform, new_clust
         cluster.wait_settled(members=2)
         visitor.progress()
     # When the Service's target changes, localkube cuts existing connections. Kubernetes does not.
-    assert len(visitor.errors) <= 2, visitor.errors
+    assert len(visitor.errors) <= 2, "\n".join(visitor.errors)

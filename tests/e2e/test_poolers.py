@@ -19,15 +19,15 @@ pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers")]
 EXISTS = "SELECT to_regprocedure('pooler.user_lookup(text)') IS NOT NULL"
 
 
-def login(cluster: Cluster, service: str, password: str = "") -> psycopg.Connection[Any]:
-    """An application's user, through one of the poolers' services; clients have to speak TLS there."""
+def login(cluster: Cluster, service: str, password: str = "", timeout: int = 10) -> psycopg.Connection[Any]:
+    """Connect as the application's user through a pooler's Service, which requires TLS."""
     return psycopg.connect(
         host=cluster.service_address(service),
         user="app_user",
         password=password or cluster.password("app_user"),
         dbname="app",
         sslmode="require",
-        connect_timeout=10,
+        connect_timeout=timeout,
         autocommit=True,
     )
 
