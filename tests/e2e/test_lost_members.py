@@ -62,5 +62,5 @@ def test_two_of_three_are_lost_with_their_volumes(shared: Platform, new_cluster:
         for pod, volume in volumes.items():
             assert shared.api.get(f"{claims}/pgdata-{pod}")["metadata"]["uid"] != volume
         assert writer.lost() == set()
-    # The test deleted this volume, not the operator. The survivor may already have led by then.
-    assert broken_invariants() <= {f"{cluster.name}: the volume of {lost[0]}, which leads, was deleted"}
+    # The test deleted this volume, not the operator.
+    assert broken_invariants() == {f"{cluster.name}: the volume of {lost[0]}, which leads, was deleted"}
