@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import MISSING, fields, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -11,15 +12,18 @@ import pytest
 
 from operation_objects import operation
 from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.unknown import LoginRefused
 from pgherd.forecast.durations import Durations
-from pgherd.forecast.effects import take_effect
+from pgherd.forecast.effects import UNOBSERVED, take_effect
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.forecast.objects import VIEWS
 from pgherd.forecast.world import World
 from pgherd.kube.resources import resource_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
-from pgherd.plan.steps import Impact, Step, Wait
+from pgherd.plan.databases.rotation_steps import DrawLogin
+from pgherd.plan.operations.steps import ForOperation
+from pgherd.plan.steps import ForgetState, Impact, SetSuperuserPassword, Step, Wait
 from plan.worlds import LEADER, NOW, REPLICA, SYNC, One, make_cluster
 
 ZERO, ONE, TWO = "acid-demo-0", "acid-demo-1", "acid-demo-2"
@@ -249,22 +253,42 @@ def kinds(base: type[Step] = Step) -> Iterator[type[Step]]:
         yield from below or [kind]
 
 
+def any_step(kind: type[Step]) -> Step:
+    step = object.__new__(kind)
+    for field in fields(kind):
+        value = CONTENT.get(field.name, "any") if field.default is MISSING else field.default
+        object.__setattr__(step, field.name, value)
+    return step
+
+
 @pytest.mark.parametrize("kind", sorted(set(kinds()), key=lambda kind: kind.__name__))
 def test_every_kind_of_step_has_its_effect(kind: type[Step]) -> None:
     """Field values do not matter here: an effect that fails on them exists."""
     cluster = make_cluster([LEADER, REPLICA])
     observed = replace(cluster.observed, catalogs=Catalogs(180000))
     world = World(observed, cluster.postgresql, cluster.config, NOW)
-    step = object.__new__(kind)
-    for field in fields(kind):
-        value = CONTENT.get(field.name, "any") if field.default is MISSING else field.default
-        object.__setattr__(step, field.name, value)
     try:
-        take_effect(world, step)
+        take_effect(world, any_step(kind))
     except NotImplementedError:
         pytest.fail(f"a forecast knows nothing of {kind.__name__}; to fix: give it an effect in pgherd/forecast")
     except (AttributeError, KeyError, TypeError):
         return
+
+
+def test_only_the_listed_steps_leave_the_model_unchanged() -> None:
+    """A step without an effect is planned again in every pass, unless its operation moves on."""
+    unchanged = set()
+    for kind in set(kinds()) - {ForOperation, ForgetState, DrawLogin}:  # their content is a step, objects or a Secret
+        cluster = make_cluster([LEADER, REPLICA])
+        catalogs = LoginRefused("") if kind is SetSuperuserPassword else Catalogs(180000)
+        observed = replace(cluster.observed, catalogs=catalogs)
+        world = World(observed, cluster.postgresql, cluster.config, NOW)
+        with suppress(AttributeError, KeyError, TypeError):
+            take_effect(world, any_step(kind))
+            if world.observed is observed:
+                unchanged.add(kind.__name__)
+    assert {kind.__name__ for kind in UNOBSERVED} == {"AbandonTransfer", "GiveUp", "RedirectSecrets", "ReloadMember"}
+    assert unchanged == {"Wait", *(kind.__name__ for kind in UNOBSERVED)}
 
 
 def test_objects_are_read_as_caches_read_them() -> None:

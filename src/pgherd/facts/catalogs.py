@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from pgherd.facts.contents import Contents
 from pgherd.facts.unknown import Unknown
@@ -49,7 +50,7 @@ class RoleFacts:
 
     def is_member_of(self, group: str) -> bool:
         """Direct membership."""
-        return any(membership.group == group for membership in self.member_of)
+        return group in self._groups
 
     def is_inside(self, group: str) -> bool:
         """Membership, direct or through other roles: making ``group`` a member of this role would create a cycle."""
@@ -57,7 +58,12 @@ class RoleFacts:
 
     def is_admin_of(self, group: str) -> bool:
         """Direct membership with the ADMIN option."""
-        return any(membership.group == group and membership.admin for membership in self.member_of)
+        return self._groups.get(group, False)
+
+    @cached_property
+    def _groups(self) -> Mapping[str, bool]:
+        """The ADMIN option by group. The role ``admin`` is a member of every other role."""
+        return {membership.group: membership.admin for membership in self.member_of}
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ A forecast never holds a password. Simulated roles get a placeholder verifier, w
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 import msgspec
@@ -22,8 +23,10 @@ from pgherd.facts.declared import GrantFacts
 from pgherd.facts.decoding import from_wire, plain
 from pgherd.facts.schemas import Schemas
 from pgherd.facts.secret import Secret
+from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import MD5, Verifier
 from pgherd.forecast import access, schemas
+from pgherd.forecast.draft import Draft
 from pgherd.forecast.world import STAND_IN, World
 from pgherd.plan.databases.access_steps import DropPrivileges, PrivilegeStep, WholeDatabaseStep
 from pgherd.plan.databases.rotation_steps import DrawLogin
@@ -51,49 +54,74 @@ from pgherd.plan.databases.sql_steps import (
 )
 from pgherd.plan.steps import Manifest, PatchObject
 
+MembershipStep = GrantMembership | RevokeMembership
+
 
 def run(world: World, step: SqlStep) -> None:
     """Change the catalogs as the server would. Raises NotImplementedError for an unknown kind of step."""
-    catalogs = world.observed.catalogs
+    catalogs, draft = world.observed.catalogs, world.draft
     if not isinstance(catalogs, Catalogs):
         return
     if isinstance(step, PrivilegeStep | DropPrivileges | WholeDatabaseStep):
-        changed = access.run(catalogs, step)
-    elif isinstance(step, DropRole):
-        changed = replace(catalogs, roles=_without(catalogs, step.role))
-    elif isinstance(step, RetireLogin):
-        role = catalogs.roles[step.role]
-        settings = {**role.settings, LEFT: step.left_at}
-        retired = replace(role, name=step.name, flags=role.flags - {"LOGIN"}, settings=settings)
-        changed = replace(catalogs, roles={**_without(catalogs, step.role), step.name: retired})
-    elif isinstance(step, RestoreLogin):
-        role = catalogs.roles[step.present]
-        settings = {name: value for name, value in role.settings.items() if name != LEFT}
-        restored = replace(role, name=step.role, flags=role.flags | {"LOGIN"}, settings=settings)
-        changed = replace(catalogs, roles={**_without(catalogs, step.present), step.role: restored})
+        changed = access.run(draft, catalogs, step)
     elif isinstance(step, RoleStep):
-        role = _role(catalogs.roles.get(step.role) or RoleFacts(step.role, frozenset({"INHERIT"})), step)
-        changed = replace(catalogs, roles={**catalogs.roles, step.role: role})
+        changed = replace(catalogs, roles=_roles(draft, catalogs.roles, step))
     elif isinstance(step, CreateDatabase | AlterDatabaseOwner):
-        databases = {**catalogs.databases, step.database: DatabaseFacts(step.database, step.owner)}
-        contents = dict(catalogs.contents)
+        contents = catalogs.contents
         if step.database not in catalogs.databases:
-            desired = desired_contents(world.context)
+            desired = draft.once("desired contents", lambda: desired_contents(world.context))
             if desired.asks_for(step.database):
-                contents[step.database] = _empty(desired, step.database)
+                contents = draft.with_item(contents, step.database, _empty(desired, step.database))
+        databases = draft.with_item(catalogs.databases, step.database, DatabaseFacts(step.database, step.owner))
         changed = replace(catalogs, databases=databases, contents=contents)
     elif isinstance(step, ContentStep):
-        contents = dict(catalogs.contents)
-        previous = contents.get(step.database)
-        contents[step.database] = _inside(previous if isinstance(previous, Contents) else Contents(), step)
-        changed = replace(catalogs, contents=contents)
+        previous = catalogs.contents.get(step.database)
+        inside = _inside(draft, previous if isinstance(previous, Contents) else Contents(), step)
+        changed = replace(catalogs, contents=draft.with_item(catalogs.contents, step.database, inside))
     else:
         raise NotImplementedError(type(step).__name__)
     world.observed = replace(world.observed, catalogs=changed)
 
 
-def _without(catalogs: Catalogs, name: str) -> dict[str, RoleFacts]:
-    return {other: role for other, role in catalogs.roles.items() if other != name}
+def change_memberships(world: World, steps: Iterable[MembershipStep]) -> None:
+    """Apply the steps together, because one role can be a member of all others."""
+    catalogs = world.observed.catalogs
+    if not isinstance(catalogs, Catalogs):
+        return
+    by_role: dict[str, list[MembershipStep]] = {}
+    for step in steps:
+        by_role.setdefault(step.role, []).append(step)
+    for name, changes in by_role.items():
+        role = _existing(catalogs.roles, name)
+        groups = {membership.group: membership for membership in role.member_of}
+        for step in changes:
+            groups.pop(step.group, None)
+            if isinstance(step, GrantMembership):
+                groups[step.group] = Membership(step.group, admin=step.admin)
+        changed = replace(role, member_of=tuple(groups.values()))
+        catalogs = replace(catalogs, roles=world.draft.with_item(catalogs.roles, name, changed))
+        world.observed = replace(world.observed, catalogs=catalogs)
+
+
+def _roles(draft: Draft, roles: Mapping[str, RoleFacts], step: RoleStep) -> Mapping[str, RoleFacts]:
+    match step:
+        case DropRole():
+            return draft.without(roles, step.role)
+        case RetireLogin():
+            role = roles[step.role]
+            settings = {**role.settings, LEFT: step.left_at}
+            retired = replace(role, name=step.name, flags=role.flags - {"LOGIN"}, settings=settings)
+            return draft.with_item(draft.without(roles, step.role), step.name, retired)
+        case RestoreLogin():
+            role = roles[step.present]
+            settings = {name: value for name, value in role.settings.items() if name != LEFT}
+            restored = replace(role, name=step.role, flags=role.flags | {"LOGIN"}, settings=settings)
+            return draft.with_item(draft.without(roles, step.present), step.role, restored)
+    return draft.with_item(roles, step.role, _role(_existing(roles, step.role), step))
+
+
+def _existing(roles: Mapping[str, RoleFacts], name: str) -> RoleFacts:
+    return roles.get(name) or RoleFacts(name, frozenset({"INHERIT"}))
 
 
 def bootstrapped(world: World) -> Catalogs:
@@ -120,8 +148,15 @@ def draw_login(world: World, step: DrawLogin) -> None:
     _patch_secret(world, step.namespace, step.secret, {"data": login})
     catalogs = world.observed.catalogs
     if isinstance(catalogs, Catalogs) and (role := catalogs.roles.get(step.login)) is not None:
-        roles = {**catalogs.roles, step.login: replace(role, password_fits=False)}
+        roles = world.draft.with_item(catalogs.roles, step.login, replace(role, password_fits=False))
         world.observed = replace(world.observed, catalogs=replace(catalogs, roles=roles))
+
+
+def accept_login(world: World) -> None:
+    """Let the superuser log in again. The catalogs that it then reads stay unknown."""
+    catalogs = world.observed.catalogs
+    if isinstance(catalogs, LoginRefused):
+        world.observed = replace(world.observed, catalogs=Unknown(catalogs.reason))
 
 
 def patch_secret(world: World, step: PatchObject) -> None:
@@ -164,13 +199,6 @@ def _role(role: RoleFacts, step: RoleStep) -> RoleFacts:
             if step.password is None:
                 return replace(role, flags=flags)
             return replace(role, flags=flags, verifier=verifier(step.method), password_fits=True)
-        case GrantMembership():
-            others = tuple(membership for membership in role.member_of if membership.group != step.group)
-            return replace(role, member_of=(*others, Membership(step.group, admin=step.admin)))
-        case RevokeMembership():
-            return replace(
-                role, member_of=tuple(membership for membership in role.member_of if membership.group != step.group)
-            )
         case SetRoleSetting():
             return replace(role, settings={**role.settings, step.setting: step.value})
         case GiveLogin():
@@ -181,7 +209,7 @@ def _role(role: RoleFacts, step: RoleStep) -> RoleFacts:
     raise NotImplementedError(type(step).__name__)
 
 
-def _inside(contents: Contents, step: ContentStep) -> Contents:
+def _inside(draft: Draft, contents: Contents, step: ContentStep) -> Contents:
     match step:
         case InstallLookup():
             function = FunctionFacts(
@@ -197,9 +225,8 @@ def _inside(contents: Contents, step: ContentStep) -> Contents:
             return replace(contents, lookup=LookupFacts(schema=True, function=function))
         case CreatePublication() | AlterPublication():
             publication = PublicationFacts(frozenset(step.tables), PUBLISHED)
-            return replace(contents, publications={**contents.publications, step.name: publication})
+            return replace(contents, publications=draft.with_item(contents.publications, step.name, publication))
         case DropPublication():
-            others = {name: publication for name, publication in contents.publications.items() if name != step.name}
-            return replace(contents, publications=others)
+            return replace(contents, publications=draft.without(contents.publications, step.name))
         case _:
-            return replace(contents, schemas=schemas.run(contents.schemas or Schemas(), step))
+            return replace(contents, schemas=schemas.run(draft, contents.schemas or Schemas(), step))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -19,7 +20,7 @@ from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.reads import READS
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT
+from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT, SCRIPT
 from pgherd.forecast import databases
 from pgherd.forecast.members import lead, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
@@ -28,7 +29,7 @@ from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
-from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.databases.sql_steps import GrantMembership, RevokeMembership, SqlStep
 from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
@@ -80,9 +81,27 @@ PATRONI_DEFAULTS = {
 """Values of parameters that are not set (Patroni's documentation, dynamic configuration)."""
 
 
+UNOBSERVED = (ReloadMember, RedirectSecrets, AbandonTransfer, GiveUp)
+"""Steps that change nothing that the planner observes, such as the Secrets of applications.
+
+Each comes with a write to its operation. The model applies that write, which keeps the step from being planned again.
+"""
+
+
+def take_effects(world: World, steps: Sequence[Step]) -> None:
+    """Apply the steps of one pass, in time linear in their number."""
+    with world.one_pass():
+        for step in steps:
+            if not isinstance(step, databases.MembershipStep):
+                take_effect(world, step)
+        databases.change_memberships(world, (step for step in steps if isinstance(step, databases.MembershipStep)))
+
+
 def take_effect(world: World, step: Step) -> None:
     """Apply the step to the model. Raises NotImplementedError for an unknown kind of step."""
     match step:
+        case GrantMembership() | RevokeMembership():
+            databases.change_memberships(world, [step])
         case SqlStep():
             databases.run(world, step)
         case Apply():
@@ -95,7 +114,7 @@ def take_effect(world: World, step: Step) -> None:
             _adopt(world, step)
         case AdjustVolume():
             _adjust_volume(world, step)
-        case StartUpgrade() | ExchangeData() | TakeOver() | CopyBeside() | GiveUp():
+        case StartUpgrade() | ExchangeData() | TakeOver() | CopyBeside() | ReadUpgrade():
             _advance(world, step)
         case RunTransfer():
             _transfer(world, step)
@@ -118,6 +137,12 @@ def take_effect(world: World, step: Step) -> None:
             take_effect(world, step.step)
         case PatchDynamicConfiguration():
             _configure(world, step.patch)
+        case _:
+            _change_members(world, step)
+
+
+def _change_members(world: World, step: Step) -> None:
+    match step:
         case RestartMember() | RebuildMember():
             world.change_instances(
                 lambda instance: started(world, instance) if instance.name == step.member else instance
@@ -130,9 +155,9 @@ def take_effect(world: World, step: Step) -> None:
             _configure_pooler(world, step)
         case RequestBackup():
             _back_up(world)
-        case ReadUpgrade() | ReloadMember() | SetSuperuserPassword() | RedirectSecrets() | AbandonTransfer() | Wait():
-            return
-        case _:
+        case SetSuperuserPassword():
+            databases.accept_login(world)
+        case _ if not isinstance(step, (*UNOBSERVED, Wait)):
             raise NotImplementedError(type(step).__name__)
 
 
@@ -181,9 +206,10 @@ def _back_up(world: World) -> None:
         world.observed = replace(world.observed, patroni=replace(patroni, members=members))
 
 
-def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBeside | GiveUp) -> None:
+def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBeside | ReadUpgrade) -> None:
     """Advance an upgrade to the phase that follows the step."""
-    if isinstance(step, GiveUp):
+    if isinstance(step, ReadUpgrade):
+        _finish_script(world, step)
         return
     if isinstance(step, CopyBeside):
         _report(world, copy_of(step.operation), "ready", step.member)
@@ -201,6 +227,13 @@ def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBe
         phase = "done"
         _upgrade(world, int(step.version))
     _report(world, step.operation, phase)
+
+
+def _finish_script(world: World, step: ReadUpgrade) -> None:
+    """Let Spilo's upgrade script succeed."""
+    report = json.dumps({"operation": step.operation, "phase": "done", "message": "upgraded"})
+    _upgrade(world, int(world.manifest.spec.postgresql.version))
+    world.change_instances(lambda one: _annotated(one, SCRIPT, report) if one.name == step.member else one)
 
 
 def _report(world: World, operation: str, phase: str, member: str = "") -> None:

@@ -9,6 +9,7 @@ If a plan only waits, the model's clock advances: first by a minute, then to the
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
@@ -23,7 +24,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
-from pgherd.forecast.effects import take_effect
+from pgherd.forecast.effects import take_effects
 from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.disturbance import Pass
@@ -100,19 +101,23 @@ def forecast(
     config: OperatorConfiguration,
     now: datetime,
     measured: Durations = NOTHING_MEASURED,
+    checkpoint: Callable[[], None] = lambda: None,
 ) -> Forecast:
     """Forecast from one observation, whose manifest may have been edited. ``now`` is in UTC.
 
-    Raises ManifestError when the manifest cannot be used.
+    ``checkpoint`` is called before each pass, and may raise to end the forecast. Raises ManifestError when the manifest
+    cannot be used.
     """
     if isinstance(observed.manifest, ManifestError):
         raise observed.manifest
     if not isinstance(observed.manifest, Postgresql):
         return Forecast(())
-    return until_settled(World(observed, observed.manifest, config, now), measured)
+    return until_settled(World(observed, observed.manifest, config, now), measured, checkpoint)
 
 
-def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forecast:
+def until_settled(
+    world: World, measured: Durations = NOTHING_MEASURED, checkpoint: Callable[[], None] = lambda: None
+) -> Forecast:
     """Plan and simulate until nothing is left to do. Leaves ``world`` in its final state."""
     steps: list[ForecastStep] = []
     unforeseen = list(_unknown(world.observed))
@@ -120,6 +125,7 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
     world.observed = _begun(world.observed, world.now)
     plan = Plan(world.observed.key)
     for number in range(1, PASSES + 1):
+        checkpoint()
         this = Pass.of(world.cluster)
         plan = plan_cluster(this)
         waiting.note(plan, this.disturbing_operation())
@@ -127,12 +133,13 @@ def until_settled(world: World, measured: Durations = NOTHING_MEASURED) -> Forec
             ForecastStep(number, section.concern, step, measured.seconds_of(step), measured.pause_of(step))
             for section in plan.sections
             for step in section.steps
-            if step in plan.effects
+            if not step.is_routine and not isinstance(step, Wait)
         ]
         before = {instance.uid for instance in world.observed.instances}
-        for step in plan.effects:
-            take_effect(world, step)
-        moved = settle(world)
+        # Routine steps are not shown, but later plans depend on them.
+        take_effects(world, [step for section in plan.sections for step in section.steps])
+        settle(world)
+        moved = world.observed is not this.observed
         if any(instance.uid not in before for instance in world.observed.instances):
             taken = [_with_start(item, measured.of_kind(START_OF_A_POD)) for item in taken]
         steps += [waiting.explain(item) for item in taken]

@@ -6,7 +6,8 @@ start stay unknown, and the forecast reports them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
@@ -20,6 +21,7 @@ from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import View
+from pgherd.forecast.draft import Draft
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import build_context
 
@@ -43,6 +45,21 @@ class World:
     unreported: Mapping[str, tuple[PendingChange, ...]] = field(default_factory=dict)
     left_larger: tuple[PendingChange, ...] = ()
     made: int = 0
+    _draft: Draft | None = field(default=None, init=False, repr=False)
+
+    @contextmanager
+    def one_pass(self) -> Iterator[None]:
+        """Let the steps in the block share a draft. Only the last ``observed`` of the block may be kept."""
+        self._draft = Draft()
+        try:
+            yield
+        finally:
+            self._draft = None
+
+    @property
+    def draft(self) -> Draft:
+        """The draft of the current pass. Outside a pass, each change has its own."""
+        return self._draft or Draft()
 
     @property
     def context(self) -> Context:
@@ -66,13 +83,13 @@ class World:
 
     def put(self, kind: str, view: View) -> None:
         """Add or replace a child object."""
-        children = {**self.observed.children.get(kind, {}), self._place(view): view}
+        children = self.draft.with_item(self.observed.children.get(kind, {}), self._place(view), view)
         self.observed = replace(self.observed, children={**self.observed.children, kind: children})
 
     def remove(self, kind: str, namespace: str, name: str) -> None:
         """Remove a child object."""
         place = name if namespace in ("", self.observed.key.namespace) else f"{namespace}/{name}"
-        children = {key: view for key, view in self.observed.children.get(kind, {}).items() if key != place}
+        children = self.draft.without(self.observed.children.get(kind, {}), place)
         self.observed = replace(self.observed, children={**self.observed.children, kind: children})
 
     def end_pod(self, name: str) -> None:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.errors import ManifestError
@@ -65,7 +66,7 @@ class Plan:
         """Every step except routine ones, first to last."""
         return (step for section in self.sections for step in section.steps if not step.is_routine)
 
-    @property
+    @cached_property
     def effects(self) -> tuple[Step, ...]:
         """The steps that change something. A converged cluster has none."""
         return tuple(step for step in self.steps if not isinstance(step, Wait))
@@ -80,12 +81,12 @@ class Plan:
         """Everything that is held back."""
         return tuple(item for section in self.sections for item in section.blocked)
 
-    @property
+    @cached_property
     def read_again(self) -> bool:
         """True if the next pass must read the catalogs instead of trusting the last result."""
         return any(step.read_again for step in self.steps) or any(item.read_again for item in self.blocked)
 
-    @property
+    @cached_property
     def wait(self) -> float | None:
         """Seconds until the next pass if no event arrives; None if the plan waits for nothing."""
         waits = [step.seconds for step in self.steps if isinstance(step, Wait)]

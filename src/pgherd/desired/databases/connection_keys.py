@@ -15,9 +15,11 @@ from urllib.parse import quote, unquote
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
+from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, encoded_secret
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
+from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import poolers
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
@@ -84,12 +86,18 @@ def default_database(ctx: Context, secret: RoleSecret) -> str:
     """Return a database that the role owns or has privileges in, else the manifest's only one, else ``postgres``."""
     if secret.origin in (RoleOrigin.SYSTEM, RoleOrigin.POOLER):
         return "postgres"
+    named = named_databases(ctx)
+    return _own_databases(ctx).get(secret.role, next(iter(named)) if len(named) == 1 else "postgres")
+
+
+@per_context
+def _own_databases(ctx: Context) -> Mapping[str, str]:
+    """Return the first database of each role: one that it owns, then a prepared one, then one of its privileges."""
     spec, prepared = ctx.postgresql.spec, prepared_databases(ctx).databases
-    own = [name for name, owner in sorted((spec.databases or {}).items()) if owner == secret.role]
-    own += [database.name for database in prepared if any(role.name == secret.role for role in roles_of(database))]
-    own += [grant.database for grant in spec.grants or () if grant.role == secret.role]
-    named = {*(spec.databases or ()), *(database.name for database in prepared)}
-    return next(iter(own or (named if len(named) == 1 else ())), "postgres")
+    own = [(owner, name) for name, owner in sorted((spec.databases or {}).items())]
+    own += [(role.name, database.name) for database in prepared for role in roles_of(database)]
+    own += [(grant.role, grant.database) for grant in spec.grants or ()]
+    return dict(reversed(own))
 
 
 def _values(host: str, database: str, username: str, password: str) -> dict[str, str]:

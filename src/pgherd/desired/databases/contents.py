@@ -36,7 +36,8 @@ class DesiredContents:
 
     def asks_for(self, database: str) -> bool:
         """True if the operator has to connect to this database."""
-        return self.lookup is not None or self.publications is not None or database in {*self.schemas, *self.grants}
+        everywhere = self.lookup is not None or self.publications is not None
+        return everywhere or database in self.schemas or database in self.grants
 
 
 def desired_contents(ctx: Context) -> DesiredContents:

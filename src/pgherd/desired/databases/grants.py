@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pgherd.api.manifest.databases import Grant as Entry
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
+from pgherd.desired.per_context import per_context
 from pgherd.errors import Fault
 from pgherd.facts.declared import ALL_TABLES, Grant
 from pgherd.facts.schemas import Kind
@@ -29,6 +30,7 @@ class DesiredGrants:
     faults: tuple[Fault, ...] = ()
 
 
+@per_context
 def desired_grants(ctx: Context) -> DesiredGrants:
     """Return the privileges of ``spec.grants``."""
     faults = []
@@ -69,6 +71,7 @@ def _grants(entry: Entry) -> Iterator[Grant]:
         yield Grant(entry.database, entry.role, schema, ALL_TABLES, "USAGE", Kind.SEQUENCES)
 
 
+@per_context
 def left_grants(ctx: Context) -> frozenset[Grant]:
     """Return the privileges that were removed from ``spec.grants`` and that nothing else in the manifest grants.
 
@@ -87,9 +90,16 @@ def left_grants(ctx: Context) -> frozenset[Grant]:
 
 def kept_grants(ctx: Context, grant: Grant) -> frozenset[Grant]:
     """For a removed privilege on all tables, return the grants on single tables that are still listed."""
-    if not grant.is_on_all:
-        return frozenset()
-    return frozenset(desired for desired in desired_grants(ctx).grants if replace(desired, name=ALL_TABLES) == grant)
+    return frozenset(_by_schema(ctx).get(grant, ()) if grant.is_on_all else ())
+
+
+@per_context
+def _by_schema(ctx: Context) -> Mapping[Grant, list[Grant]]:
+    """Return the listed privileges by the privilege on all tables that includes them."""
+    grants: dict[Grant, list[Grant]] = {}
+    for grant in desired_grants(ctx).grants:
+        grants.setdefault(replace(grant, name=ALL_TABLES), []).append(grant)
+    return grants
 
 
 def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:

@@ -17,6 +17,7 @@ from pgherd.api.manifest.databases import PreparedDatabase as Section
 from pgherd.api.manifest.databases import PreparedSchema as SchemaSection
 from pgherd.api.types import DATABASE_NAME
 from pgherd.desired.context import Context
+from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import pooler_user, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of
@@ -101,6 +102,7 @@ class Prepared:
     faults: tuple[Fault, ...] = ()
 
 
+@per_context
 def prepared_databases(ctx: Context) -> Prepared:
     """Return the prepared databases, sorted by name. An empty section means one database named after the cluster."""
     section = ctx.postgresql.spec.prepared_databases

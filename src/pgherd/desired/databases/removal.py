@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.teams import members_of
+from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import pooler_user, reserved
 
 KEEP, DISABLE, DROP = "keep", "disable", "drop"
@@ -40,6 +41,7 @@ def others_roles(ctx: Context) -> frozenset[str]:
     )
 
 
+@per_context
 def named_databases(ctx: Context) -> frozenset[str]:
     """Every database that the manifest describes."""
     prepared = (database.name for database in prepared_databases(ctx).databases)

@@ -11,6 +11,7 @@ out its own pods (spec lifecycle W-22).
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from datetime import date, timedelta
 from enum import StrEnum
 
@@ -70,6 +71,15 @@ def new_login(role: str, present: str, today: date) -> str:
     """Return the next login name: the role with today's date, or a later date if the current login already uses it."""
     previous = login_date(role, present)
     return f"{role}{max(today, previous + timedelta(days=1)) if previous else today:%y%m%d}"
+
+
+def rotated_logins(names: Iterable[str]) -> dict[str, list[str]]:
+    """Return the names that have the form of a rotated login, by role."""
+    logins: dict[str, list[str]] = {}
+    for name in names:
+        if login_date(role := name[: -len("YYMMDD")], name):
+            logins.setdefault(role, []).append(name)
+    return logins
 
 
 def login_date(role: str, login: str) -> date | None:

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import DISABLE, DROP, action, left, named_databases
-from pgherd.desired.databases.rotation import login_date
+from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.verifiers import SCRAM
 from pgherd.plan.cluster import Cluster
@@ -67,13 +67,14 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
     """Disable or drop each removed role and its rotated logins."""
-    policy = action(ctx, "roles")
+    policy, logins = action(ctx, "roles"), rotated_logins(catalogs.roles)
+    owned = {database.owner: name for name, database in sorted(catalogs.databases.items(), reverse=True)}
     for name in sorted(left(ctx).roles):
-        for role in catalogs.roles.values():
-            if role.name == name or (login_date(name, role.name) and role.is_member_of(name)):
+        for role in filter(None, map(catalogs.roles.get, (name, *logins.get(name, ())))):
+            if role.name == name or role.is_member_of(name):
                 yield from _disable(role, _REASON.format(policy))
                 if policy == DROP and "LOGIN" not in role.flags and not only_disable:
-                    yield from _drop(role, catalogs, _REASON.format(policy))
+                    yield from _drop(role, catalogs, owned.get(role.name), _REASON.format(policy))
 
 
 def _disable(role: RoleFacts, reason: str) -> Iterator[Step]:
@@ -81,10 +82,11 @@ def _disable(role: RoleFacts, reason: str) -> Iterator[Step]:
         yield AlterRole(reason=reason, role=role.name, flags=("NOLOGIN",), method=SCRAM)
 
 
-def _drop(role: RoleFacts, catalogs: Catalogs, reason: str) -> Iterator[Step | Blocked]:
+def _drop(role: RoleFacts, catalogs: Catalogs, owned: str | None, reason: str) -> Iterator[Step | Blocked]:
+    """``owned`` is the first database that the role owns."""
     what = f"drop role/{role.name}"
-    if owned := sorted(name for name, database in catalogs.databases.items() if database.owner == role.name):
-        yield Blocked(what, f"it owns database {owned[0]}; name another owner in spec.databases", read_again=True)
+    if owned is not None:
+        yield Blocked(what, f"it owns database {owned}; name another owner in spec.databases", read_again=True)
         return
     for database in sorted(role.owns_in):
         heir = catalogs.databases.get(database)

@@ -25,6 +25,7 @@ from pgherd.desired.databases.rotation import (
     login_date,
     new_login,
     retention,
+    rotated_logins,
     rotation,
 )
 from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
@@ -158,13 +159,13 @@ def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
     catalogs = cluster.observed.catalogs
     if not isinstance(catalogs, Catalogs):
         return
-    oldest = (cluster.now - retention(cluster.context)).date()
+    oldest, logins = (cluster.now - retention(cluster.context)).date(), rotated_logins(catalogs.roles)
     for secret in cluster.role_secrets:
         credential = cluster.context.credentials.get(secret.role)
         if credential is None or credential.next_rotation is None:
             continue  # never rotated, so a role with a matching name is not ours
-        for name, login in catalogs.roles.items():
-            made = login_date(secret.role, name)
+        for name in logins.get(secret.role, ()):
+            login, made = catalogs.roles[name], login_date(secret.role, name)
             if made and made < oldest and name not in cluster.roles.roles and login.is_member_of(secret.role):
                 yield from _drop(login, secret.role)
 
