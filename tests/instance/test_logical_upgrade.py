@@ -162,6 +162,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
 
     wait("the previous version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
+    assert report(pods, first, "former-data")["superseded"] == "true"
     with Writer(first) as writer:
         wait("rows are written", lambda: writer.committed, first)
         interrupt_the_previous_version(first)

@@ -136,7 +136,7 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'before'") == "2"
 
     kept = report(pods, third, "former-data")
-    assert kept["version"] == str(SOURCE)
+    assert (kept["version"], kept["superseded"]) == (str(SOURCE), "true")
     # The last running leader left a failsafe list without the other members, so none of them could lead.
     pods.api.call(
         "PATCH", f"configmaps/{scope}-leader", {"metadata": {"annotations": {"failsafe": json.dumps({first.name: ""})}}}
@@ -200,6 +200,21 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
     wait("the previous version serves", lambda: serves(second, SOURCE), *made)
     is_sound(second, SOURCE)
     wait("the previous leader follows", lambda: follows(first, SOURCE), *made)
+    if name == "late":
+        check_a_second_rollback(pods, name, made)
+
+
+def check_a_second_rollback(pods: Pods, scope: str, made: list[Pod]) -> None:
+    """It sets aside the rows that the lower version accepted between the two rollbacks."""
+    made[1].sql("INSERT INTO counted SELECT")
+    newer = report(pods, made[0], "former-data")
+    assert "superseded" not in newer
+    pods.api.call(
+        "PATCH", f"configmaps/{scope}-config", {"metadata": {"annotations": {"initialize": newer["identifier"]}}}
+    )
+    for pod in made:
+        wait("it swaps", lambda pod=pod: report(pods, pod, "former-data").get("version") == str(SOURCE), *made)
+        assert "superseded" not in report(pods, pod, "former-data")
 
 
 @everything

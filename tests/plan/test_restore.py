@@ -176,7 +176,7 @@ def test_only_a_user_can_discard_the_data_from_before_a_restore() -> None:
         lines(plan(members, metadata=upgraded, extra=[operation("Reload", status={"phase": "Failed"})]), "version")
         == []
     )
-    older = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
+    older = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7", "superseded": "true"})}
     members = [LEADER, REPLICA.but(annotations=older)]
     (line,) = lines(
         plan(members, metadata=upgraded, extra=[operation("Reload", status={"phase": "Failed"})]), "version"

@@ -246,10 +246,13 @@ def test_no_other_copy_is_removed_in_the_meantime() -> None:
     assert "recreate Pod/acid-demo-0 (the pod template changed)" in told
 
 
-@pytest.mark.parametrize(("kept", "replicas"), [("17", 1), ("18", None), ("19", None)])
-def test_a_member_with_rows_that_no_other_has_is_not_removed(kept: str, replicas: int | None) -> None:
-    """PostgreSQL 18 runs. Only the data from before an upgrade has no rows of its own."""
-    keeper = REPLICA.but(annotations={"pgherd.io/former-data": f'{{"version": "{kept}", "identifier": "7"}}'})
+@pytest.mark.parametrize(
+    ("kept", "superseded", "replicas"), [("17", "true", 1), ("17", "", None), ("18", "", None), ("19", "", None)]
+)
+def test_a_member_with_rows_that_no_other_has_is_not_removed(kept: str, superseded: str, replicas: int | None) -> None:
+    """PostgreSQL 18 runs. After two rollbacks, even data of a lower version has rows of its own."""
+    report = f'{{"version": "{kept}", "identifier": "7", "superseded": "{superseded}"}}'
+    keeper = REPLICA.but(annotations={"pgherd.io/former-data": report})
     written, told = scaling(LEADER, keeper, to=1)
     assert written == replicas
     assert ("acid-demo-1 keeps previous data. To fix: pgherd restore acid-demo --confirm" in told[0]) == (not replicas)

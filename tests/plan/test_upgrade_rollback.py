@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from operation_objects import operation
+from pgherd.plan.operations.steps import CreateOperation
 from plan.upgrades import ANY, CHECKING, NAME, ONE, SPEC, START, WAS, ZERO, begun, says, steps, version, write
 from plan.worlds import CRASHING, LEADER, REPLICA, One, lines, plan
 
 
 def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
     """The note of that one is a year old, until the present upgrade is over."""
-    kept = {"pgherd.io/former-data": json.dumps({"version": "17", "identifier": "7"})}
-    members = [says(LEADER, "done", "it serves", version="18"), REPLICA.but(version="18", annotations=kept)]
+    members = [says(LEADER, "done", "it serves", version="18"), keeps(REPLICA, "17", superseded=True).but(version="18")]
     noted = {"annotations": {"last-major-upgrade-success": "2025-03-02T12:00:00Z"}}
     around: dict[str, Any] = {"members": members, "metadata": noted}
     assert "confirm" in version(**around)[0]
@@ -25,7 +25,7 @@ def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
     assert version(**around, extra=[operation("Upgrade", NAME, status=over, to="18")]) == []
 
 
-@pytest.mark.parametrize("previous", ["17", "18"], ids=["a restore", "a newer version that was taken back"])
+@pytest.mark.parametrize("previous", ["16", "17", "18"], ids=["two rollbacks", "a restore", "one rollback"])
 def test_previous_data_with_additional_rows_waits_for_a_user(previous: str) -> None:
     """With two kept copies, a rollback could use the older one.
 
@@ -45,7 +45,7 @@ def test_previous_data_with_additional_rows_waits_for_a_user(previous: str) -> N
 
 def test_an_upgrade_confirms_the_previous_one_once_nothing_blocks_it() -> None:
     """As with the Zalando operator, the manifest is enough."""
-    first, kept = f"{NAME}-first", keeps(REPLICA, "16")
+    first, kept = f"{NAME}-first", keeps(REPLICA, "16", superseded=True)
     check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (requested by PostgresOperation {NAME})"
     assert steps([LEADER, kept]) == [write("Running", CHECKING), check]
     status = begun("check before the former data go")
@@ -59,13 +59,33 @@ def test_an_upgrade_confirms_the_previous_one_once_nothing_blocks_it() -> None:
 
 def test_the_data_from_before_an_upgrade_is_removed_after_a_week() -> None:
     noted = {"annotations": {"last-major-upgrade-success": "2026-02-01T12:00:00Z"}}
-    for previous, goes in (("16", 1), ("17", 0), ("18", 0)):
-        made = version([LEADER, keeps(REPLICA, previous)], metadata=noted)
-        assert len([line for line in made if "confirm" in line]) == goes
+    (line,) = version([LEADER, keeps(REPLICA, "16", superseded=True)], metadata=noted, spec=WAS)
+    assert "confirm" in line
 
 
-def keeps(member: One, previous: str) -> One:
-    return member.but(annotations={"pgherd.io/former-data": json.dumps({"version": previous, "identifier": "7"})})
+@pytest.mark.parametrize("previous", ["16", "17", "18"])
+def test_data_that_may_have_unique_rows_never_expires(previous: str) -> None:
+    """A confirmation deletes the previous data of all members, so one such member prevents it."""
+    noted = {"annotations": {"last-major-upgrade-success": "2026-02-01T12:00:00Z"}}
+    for leader in (LEADER, keeps(LEADER, "16", superseded=True)):
+        assert version([leader, keeps(REPLICA, previous)], metadata=noted, spec=WAS) == []
+
+
+def test_a_late_automatic_confirmation_spares_unique_rows() -> None:
+    """It may have waited for a pod while the cluster was rolled back twice."""
+    noted = {"annotations": {"last-major-upgrade-success": "2026-02-01T12:00:00Z"}}
+    expired = [LEADER, keeps(REPLICA, "16", superseded=True)]
+    effects = plan(expired, metadata=noted, extra=[ANY]).effects
+    (created,) = (step for step in effects if isinstance(step, CreateOperation))
+    request = operation("Confirm", **created.manifest["spec"]["arguments"])
+    assert any("remove the data" in line for line in lines(plan(expired, extra=[request]), "operations"))
+    (refused,) = lines(plan([LEADER, keeps(REPLICA, "16")], extra=[request]), "operations")
+    assert f"Failed on PostgresOperation/wish ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
+
+
+def keeps(member: One, previous: str, *, superseded: bool = False) -> One:
+    report = {"version": previous, "identifier": "7", **({"superseded": "true"} if superseded else {})}
+    return member.but(annotations={"pgherd.io/former-data": json.dumps(report)})
 
 
 def test_a_rollback_names_the_previous_data() -> None:

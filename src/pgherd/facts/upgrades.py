@@ -44,6 +44,13 @@ class PreviousData(Part, frozen=True, kw_only=True):
     state: str = ""
     spare: str = ""
     """``true`` if another member also has this data and performs the rollback."""
+    superseded: str = ""
+    """``true`` if the member recorded that an upgrade carried all these rows into the current data."""
+
+    @property
+    def may_have_unique_rows(self) -> bool:
+        """True unless the member recorded the opposite. Only the user may delete such data."""
+        return self.superseded != "true"
 
     @property
     def follow(self) -> bool:
@@ -56,7 +63,7 @@ class PreviousData(Part, frozen=True, kw_only=True):
         return self.state == "catches up"
 
     def is_older_than(self, running: str) -> bool:
-        """True if this is the data from before an upgrade, which has no rows that the running version lacks."""
+        """True if the data has a lower major version. It may still have unique rows."""
         return self.version.isdecimal() and bool(running) and int(self.version) < int(running)
 
 

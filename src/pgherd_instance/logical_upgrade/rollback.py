@@ -29,7 +29,8 @@ from pgherd_instance.logical_upgrade import publisher, subscriber
 from pgherd_instance.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.server import connection, postmaster
 from pgherd_instance.upgrade import journal, lock
-from pgherd_instance.upgrade.place import Place, identifier, major_of
+from pgherd_instance.upgrade.follow import report_kept_data
+from pgherd_instance.upgrade.place import Place, major_of
 from pgherd_instance.upgrade.store import Store
 
 logger = logging.getLogger(__name__)
@@ -91,7 +92,7 @@ def main(_: Sequence[str]) -> int:
         return 1
     give_up(place)
     logger.warning("replication to the previous version has ended: %s", reason)
-    store.report_previous_data(major_of(place.data.with_name(note.folder)), _identifier(place, note), reason)
+    report_kept_data(place, store, reason)
     return 0
 
 
@@ -109,7 +110,7 @@ def _follow(place: Place, store: Store, note: Note) -> str:
         previous = private_conninfo(place, socket)
         publisher.withdraw(previous)
         subscriber.subscribe(previous, primary, note.position, int(version))
-        store.report_previous_data(version, _identifier(place, note), lock.FOLLOWING)
+        report_kept_data(place, store, lock.FOLLOWING)
         monitor = subscriber.Monitor(previous, primary, "the pod's log")
         while True:
             publisher.require_complete(primary)
@@ -142,10 +143,6 @@ def _take_sequences(previous: str, current: str) -> None:
     except (psycopg.DataError, psycopg.ProgrammingError) as error:
         # A sequence was altered or dropped in the new version.
         logger.warning("the sequences of the previous version may be behind its tables: %s", error)
-
-
-def _identifier(place: Place, note: Note) -> str:
-    return identifier(place, place.data.with_name(note.folder))
 
 
 def _other_leader(store: Store) -> str:

@@ -29,10 +29,11 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
+from pgarchive.names import parse_lsn
 from pgherd_instance.archive import returns
 from pgherd_instance.data import disk_space
 from pgherd_instance.errors import ConfigurationError
-from pgherd_instance.upgrade import journal, lineage, snapshot
+from pgherd_instance.upgrade import journal, lineage, snapshot, superseded
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.lock import CATCHES_UP, COPY, FOLLOWS
 from pgherd_instance.upgrade.place import CONTROL, Place, control, identifier, is_spare, kept, major_of, remove, run
@@ -128,13 +129,21 @@ def takes_copy(place: Place, desired: str, own: str) -> bool:
     return fits
 
 
-def report_kept_data(place: Place, store: Store) -> None:
-    """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this."""
+def report_kept_data(place: Place, store: Store, state: str = "") -> None:
+    """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this.
+
+    ``state`` is the state of replication to the previous version.
+    """
     previous = min(kept(place), key=is_spare, default=None)
-    # Replication to the previous version starts shortly after this.
-    state = CATCHES_UP if (place.directory / FOLLOWS).exists() else ""
+    if not state and (place.directory / FOLLOWS).exists():
+        # Replication to the previous version starts shortly after this.
+        state = CATCHES_UP
     report = (major_of(previous), identifier(place, previous), state) if previous else ("", "")
-    store.report_previous_data(*report, spare=previous is not None and is_spare(previous))
+    store.report_previous_data(
+        *report,
+        spare=previous is not None and is_spare(previous),
+        superseded=all(map(superseded.is_recorded, kept(place))),
+    )
 
 
 def _swap_in_kept(place: Place, store: Store, directory: Path) -> None:
@@ -195,8 +204,11 @@ def _join(place: Place, store: Store, own: str, leader: Leader) -> None:
         logger.warning("keeping the data of PostgreSQL %s; copying the leader", current)
         for directory in kept(place):
             remove(directory)
+        is_superseded = not is_rollback and _is_replica_up_to(place, description["checkpoint"])
         place.data.rename(place.kept(current))
         journal.sync(place.data.parent)
+        if is_superseded:
+            superseded.record(place.kept(current))
         return
     if (
         fits
@@ -248,6 +260,16 @@ def _stopped_at(place: Place, checkpoint: str) -> bool:
         return True
     logger.warning("this replica stopped at %s, the primary at %s", state.get("Latest checkpoint location"), checkpoint)
     return False
+
+
+def _is_replica_up_to(place: Place, checkpoint: str) -> bool:
+    """Return True if the local data is a replica's that has nothing after the old primary's shutdown checkpoint."""
+    state = control(place, place.data)
+    is_replica = state.get("Database cluster state") in ("shut down in recovery", "in archive recovery")
+    if not is_replica or parse_lsn(state["Latest checkpoint location"]) > parse_lsn(checkpoint):
+        return False
+    # A server that accepted writes after that checkpoint was promoted first.
+    return int(state["Min recovery ending loc's timeline"]) <= int(state["Latest checkpoint's TimeLineID"])
 
 
 def _build(place: Place, leader: Leader, description: Mapping[str, Any]) -> bool:

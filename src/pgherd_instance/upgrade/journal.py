@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
 
+from pgherd_instance.upgrade import superseded
 from pgherd_instance.upgrade.place import Place, remove
 
 
@@ -118,6 +119,8 @@ def exchange(place: Place, entry: Journal) -> None:
     """Swap the directories in the journal. Safe to repeat after a crash."""
     origin, aside = (place.data.with_name(name) for name in entry.folders)
     if origin.exists():
+        (origin / superseded.FILE).unlink(missing_ok=True)
+        sync(origin)
         # A pod that starts as root between the two renames creates an empty data directory.
         if place.data.exists() and any(place.data.iterdir()):
             remove(aside)

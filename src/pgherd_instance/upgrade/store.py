@@ -105,15 +105,20 @@ class Store:
         """Publish the progress of the upgrade."""
         self.annotate(REPORT, text)
 
-    def report_previous_data(self, version: str, identifier: str, state: str = "", *, spare: bool = False) -> None:
+    def report_previous_data(
+        self, version: str, identifier: str, state: str = "", *, spare: bool = False, superseded: bool = False
+    ) -> None:
         """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
 
         ``spare`` means that a rollback uses another member's copy. ``state`` is the state of replication to the
-        previous version (:mod:`pgherd_instance.logical_upgrade.rollback`).
+        previous version (:mod:`pgherd_instance.logical_upgrade.rollback`). ``superseded`` means that the data has no
+        unique rows (:mod:`pgherd_instance.upgrade.superseded`).
         """
         text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
         if spare:
             text["spare"] = "true"
+        if superseded:
+            text["superseded"] = "true"
         self.annotate(PREVIOUS_DATA, text if version else None)
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> None:

@@ -15,7 +15,7 @@ from typing import Any
 
 from pgherd_instance.data import tablespaces
 from pgherd_instance.logical_upgrade import handover, rollback
-from pgherd_instance.upgrade import journal, lineage, restore_in_place, snapshot
+from pgherd_instance.upgrade import journal, lineage, restore_in_place, snapshot, superseded
 from pgherd_instance.upgrade.follow import complete_exchange, follow, report_kept_data
 from pgherd_instance.upgrade.journal import Journal, Phase
 from pgherd_instance.upgrade.new_cluster import altered
@@ -59,6 +59,8 @@ def resume(place: Place, store: Store, entry: Journal) -> None:
             complete_exchange(place, entry)
             return
         journal.exchange(place, entry)
+        if entry.logical and not entry.beside:
+            superseded.record(place.kept(entry.source))
         entry = journal.write(place, entry.at(Phase.ANNOUNCE))
     if entry.phase is Phase.ANNOUNCE:
         if store.identify(*entry.identifiers):

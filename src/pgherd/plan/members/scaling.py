@@ -144,7 +144,7 @@ def _has_unique_rows(cluster: Cluster, last: int) -> str:
     """Object if member ``last`` keeps data that a restore or a rollback set aside; otherwise return empty."""
     for instance in cluster.observed.instances:
         previous = previous_data(instance) if instance.ordinal == last else None
-        if previous is not None and not previous.is_older_than(cluster.context.server_version):
+        if previous is not None and previous.may_have_unique_rows:
             fix = f"pgherd restore {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""

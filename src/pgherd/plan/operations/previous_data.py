@@ -9,6 +9,9 @@ from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.steps import ForgetFormerData
 
+EXPIRED = "expired"
+"""Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""
+
 
 def rollback_hint(cluster: Cluster) -> str:
     """Describe how an upgrade can be rolled back."""
@@ -21,14 +24,14 @@ def rollback_hint(cluster: Cluster) -> str:
     return "no member keeps the previous data, so a rollback requires a restore from the archive"
 
 
-def kept_already(cluster: Cluster, command: str, *, newer_only: bool = False) -> str:
+def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -> str:
     """Return a message if a member keeps previous data, naming the ``command`` that resolves it; otherwise empty.
 
-    ``newer_only`` ignores data of an older version, which has no rows that the current data lacks.
+    ``unique_only`` ignores data that has no rows that the current data lacks.
     """
     for instance in cluster.observed.instances:
         previous = previous_data(instance)
-        if previous is not None and not (newer_only and previous.is_older_than(cluster.context.server_version)):
+        if previous is not None and (previous.may_have_unique_rows or not unique_only):
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""

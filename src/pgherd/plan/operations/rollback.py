@@ -17,7 +17,7 @@ from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.cutover import exchange
 from pgherd.plan.operations.pod_job import report_on
-from pgherd.plan.operations.previous_data import forget
+from pgherd.plan.operations.previous_data import EXPIRED, forget, kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import NameData
 from pgherd.plan.operations.version import FAILED_AT
@@ -79,6 +79,8 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     kept = _keeper(cluster)
     if kept is None:
         return succeeded("no previous data remains")
+    if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
+        return failed(unique)
     steps = tuple(forget(cluster, operation))
     if not steps:
         return pending(f"{kept[0].name} keeps the previous data but is not running")

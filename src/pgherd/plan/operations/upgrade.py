@@ -126,7 +126,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending("there is no healthy primary")
     if leader.member is not None and leader.member.role is MemberRole.STANDBY_LEADER:
         return pending("the cluster is a standby until it is promoted", recheck=False)
-    if kept := kept_already(cluster, "upgrade", newer_only=True):
+    if kept := kept_already(cluster, "upgrade", unique_only=True):
         return failed(kept) if only_check else pending(kept, recheck=False)
     if lacking := lacking_members(cluster.observed, cluster.context):
         return pending(f"the rolling update for spec.extensions comes first: {', '.join(lacking)}")

@@ -12,7 +12,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
-from pgherd.plan.operations.previous_data import kept_already
+from pgherd.plan.operations.previous_data import EXPIRED, kept_already
 from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
@@ -70,9 +70,8 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     """
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
-    previous = filter(None, map(previous_data, cluster.observed.instances))
-    kept = any(data.is_older_than(cluster.context.server_version) for data in previous)
-    if not kept or not upgraded or operations is None:
+    kept = [data for data in map(previous_data, cluster.observed.instances) if data is not None]
+    if not kept or any(data.may_have_unique_rows for data in kept) or not upgraded or operations is None:
         return
     # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.
     changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]
@@ -81,7 +80,8 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
         name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
         if name not in {operation.metadata.name for operation in operations}:
             reason = f"the upgrade was {ROLLBACK_PERIOD.days} days ago and was not rolled back"
-            yield CreateOperation(reason=reason, manifest=operation_manifest(cluster, name, "Confirm", {}))
+            manifest = operation_manifest(cluster, name, "Confirm", {EXPIRED: "true"})
+            yield CreateOperation(reason=reason, manifest=manifest)
 
 
 def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
@@ -96,7 +96,7 @@ def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict
 
 def _waiting(cluster: Cluster, subject: str, message: str) -> Blocked:
     """Report why the upgrade waits. A required user action takes precedence over the maintenance window."""
-    if kept := kept_already(cluster, "upgrade", newer_only=True):
+    if kept := kept_already(cluster, "upgrade", unique_only=True):
         return Blocked(subject, kept)
     return held_until_window(cluster, "upgrade", subject) or Blocked(subject, message or "it begins in the next pass")
 
