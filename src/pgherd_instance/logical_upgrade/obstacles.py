@@ -25,21 +25,6 @@ WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slo
 SUBSCRIPTIONS = "SELECT subname FROM pg_catalog.pg_subscription WHERE subname <> %s ORDER BY 1"
 SPARE = 2
 """Number of slots and WAL senders that must stay free."""
-# Without a key, the subscriber finds a changed row by comparing all columns. The listed types cannot be compared.
-WITHOUT_IDENTITY = """
-SELECT n.nspname, c.relname, EXISTS (
-  SELECT FROM pg_catalog.pg_attribute AS a JOIN pg_catalog.pg_type AS t ON t.oid = a.atttypid
-  WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND t.typname IN
-    ('box', 'circle', 'json', 'line', 'lseg', 'path', 'point', 'polygon', 'xml'))
-FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
-WHERE c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
-  AND (c.relreplident = 'n' OR c.relreplident = 'd' AND NOT EXISTS (
-    SELECT FROM pg_catalog.pg_index AS i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indisvalid))
-  AND NOT EXISTS (  -- such as postgres_log, whose rows are the server's log files
-    SELECT FROM pg_catalog.pg_inherits AS i JOIN pg_catalog.pg_class AS f ON f.oid = i.inhrelid
-    WHERE i.inhparent = c.oid AND f.relkind = 'f')
-ORDER BY 1, 2
-"""
 UNLOGGED = """
 SELECT n.nspname, c.relname
 FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
@@ -89,13 +74,7 @@ def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
 
 
 def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
-    for schema, table, incomparable in server.execute(WITHOUT_IDENTITY).fetchall():
-        name = sql.Identifier(str(schema), str(table))
-        full = sql.SQL("ALTER TABLE {} REPLICA IDENTITY FULL").format(name).as_string(server)
-        yield Obstacle(
-            f"the table {schema}.{table} of database {database} has no primary key",
-            "add a primary key" if incomparable else f"{in_database(database, full)}, or add a primary key",
-        )
+    yield from publisher.try_publishing(server, database)
     for schema, table in server.execute(UNLOGGED, (NAME,)).fetchall():
         logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
         yield Obstacle(

@@ -5,7 +5,8 @@ needed (:mod:`pgherd_instance.patroni.upgrades`).
 
 Logical replication does not transfer DDL, so an event trigger rejects DDL while the new version replicates. It does so
 only while the slots exist, so a failed upgrade never locks users out. After the switch, the old version replicates and
-must not restrict users. The trigger then only records table changes and warns that they end the lossless rollback.
+must not restrict users. The trigger then records the first change of a table, and warns that it ends the lossless
+rollback. It stops publishing in the same transaction, so that a new table without a key accepts updates.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server import publishable
 from pgherd_instance.upgrade.lock import SLOTS
+from pgherd_instance.upgrade.obstacles import Obstacle, in_database
 
 NAME = "pgherd_upgrade"
 """Name of the publication, the subscription, the event triggers and their schema."""
@@ -55,6 +58,13 @@ POSITION = "SELECT pg_catalog.pg_current_wal_flush_lsn()::text, pg_catalog.pg_po
 CONFIRMED = """
 SELECT FROM pg_catalog.pg_replication_slots
 WHERE pg_catalog.starts_with(slot_name, %s) AND database = %s AND confirmed_flush_lsn >= %s::pg_lsn
+"""
+# The rows of postgres_log are the server's log files, and are never updated.
+TABLES = """
+SELECT c.oid FROM pg_catalog.pg_class AS c WHERE c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384
+  AND NOT (c.relname = 'postgres_log' AND EXISTS (
+    SELECT FROM pg_catalog.pg_inherits AS i JOIN pg_catalog.pg_class AS f ON f.oid = i.inhrelid
+    WHERE i.inhparent = c.oid AND f.relkind = 'f'))
 """
 SCHEMA: tuple[LiteralString, ...] = (
     "CREATE SCHEMA {name}",
@@ -94,6 +104,11 @@ BEGIN
   IF tg_event = 'sql_drop' THEN
     SELECT object_identity INTO changed FROM pg_event_trigger_dropped_objects()
     WHERE object_type IN ('table', 'table column', 'type') AND original AND NOT is_temporary LIMIT 1;
+    IF changed IS NULL AND EXISTS (
+      SELECT FROM pg_event_trigger_dropped_objects() WHERE object_type = 'index' AND NOT is_temporary
+    ) THEN
+      SELECT u.oid::regclass INTO changed FROM ({unidentified}) u WHERE u.oid IN ({tables}) LIMIT 1;
+    END IF;
   ELSE
     SELECT object_identity INTO changed FROM pg_event_trigger_ddl_commands()
     WHERE object_type IN ('table', 'table column', 'type') AND schema_name IS DISTINCT FROM 'pg_temp'
@@ -103,6 +118,13 @@ BEGIN
     INSERT INTO {name}.changes (change) VALUES (format('%s of %s by %s', tg_tag, changed, session_user));
     RAISE WARNING 'this change ends replication to the previous PostgreSQL version: %', changed
       USING HINT = 'A rollback of the upgrade would lose all writes from now on.';
+  END IF;
+  IF changed IS NOT NULL THEN
+    -- Concurrent DDL must not wait for this transaction.
+    PERFORM FROM pg_publication WHERE pubname = {publication} AND pubupdate FOR UPDATE SKIP LOCKED;
+    IF FOUND THEN
+      ALTER PUBLICATION {name} SET (publish = '');
+    END IF;
   END IF;
 END $$"""
 WATCH: tuple[LiteralString, ...] = (
@@ -119,10 +141,17 @@ ABANDONED = """
 SELECT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = %s) AND NOT EXISTS (
   SELECT FROM pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name, %s))
 """
-IS_PUBLISHED = """
-SELECT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = %s) AND pg_catalog.to_regclass(%s) IS NOT NULL
+IS_COMPLETE = """
+SELECT pubupdate FROM pg_catalog.pg_publication WHERE pubname = %s AND pg_catalog.to_regclass(%s) IS NOT NULL
 """
-NAMES = {"name": sql.Identifier(NAME), "drop": sql.Identifier(f"{NAME}_drop"), "text": sql.Literal(SLOTS)}
+NAMES = {
+    "name": sql.Identifier(NAME),
+    "drop": sql.Identifier(f"{NAME}_drop"),
+    "text": sql.Literal(SLOTS),
+    "publication": sql.Literal(NAME),
+    "unidentified": sql.SQL(publishable.UNIDENTIFIED),
+    "tables": sql.SQL(TABLES),
+}
 SEQUENCES = """
 SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
 WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
@@ -162,19 +191,52 @@ def slots(conninfo: str) -> Mapping[str, str]:
     return {str(database): str(slot) for slot, database in found if database is not None}
 
 
+def try_publishing(server: Server, database: str) -> list[Obstacle]:
+    """Return the tables that :func:`publish` would refuse. Nothing changes."""
+    with server.transaction(force_rollback=True):
+        server.execute("SET LOCAL session_replication_role = replica")  # turns off event triggers
+        return _publish_all(server, database, f"{NAME}_trial")
+
+
+def _publish_all(server: Server, database: str, name: str) -> list[Obstacle]:
+    publishing = sql.SQL("CREATE PUBLICATION {} FOR ALL TABLES").format(sql.Identifier(name))
+    return _obstacles(publishable.attempt(server, publishing, _tables(server)), database)
+
+
+def _tables(server: Server) -> list[int]:
+    return [oid for (oid,) in server.execute(TABLES).fetchall()]
+
+
+def _obstacles(problems: Sequence[publishable.Problem], database: str) -> list[Obstacle]:
+    return [
+        Obstacle(f"the table {'.'.join(one.parts)} of database {database} {one.reason}", in_database(database, one.fix))
+        for one in problems
+    ]
+
+
+def _refuse(obstacles: Sequence[Obstacle]) -> None:
+    if obstacles:
+        raise InstanceError("; ".join(map(str, obstacles)))
+
+
 def publish(conninfo: str, *, holds: bool) -> str:
     """Publish all tables of all databases, and return the LSN at which replication begins.
 
     Every transaction that commits at or after this LSN arrives completely through the slots. With ``holds``, DDL is
     rejected. Otherwise the first DDL change is recorded (:func:`require_complete`).
+
+    Raises InstanceError if a table cannot be published. The caller then calls :func:`withdraw`, or discards the data.
     """
     start = ""
     for database, oid in databases(conninfo).items():
         with connected(conninfo, database) as server:
-            server.execute(sql.SQL("CREATE PUBLICATION {name} FOR ALL TABLES").format(**NAMES))
-            for statement in (*SCHEMA, REFUSE if holds else NOTE, *WATCH):
-                server.execute(sql.SQL(statement).format(**NAMES))
+            with server.transaction():
+                _refuse(_publish_all(server, database, NAME))
+                for statement in (*SCHEMA, REFUSE if holds else NOTE, *WATCH):
+                    server.execute(sql.SQL(statement).format(**NAMES))
             row = server.execute(LOGICAL_SLOT, (f"{SLOTS}{oid}",)).fetchone()
+            # The slot has waited for transactions whose DDL ran before the event trigger took effect.
+            _refuse(_obstacles(publishable.problems(server, _tables(server)), database))
             assert row is not None
             start = str(row[0])
     with connected(conninfo, "postgres") as server:
@@ -239,10 +301,13 @@ def require_complete(conninfo: str) -> None:
         raise InstanceError("the replication slots were dropped")
     for database in published:
         with connected(conninfo, database) as server:
-            if server.execute(IS_PUBLISHED, (NAME, f"{NAME}.changes")).fetchone() != (True,):
+            is_complete = server.execute(IS_COMPLETE, (NAME, f"{NAME}.changes")).fetchone()
+            if is_complete is None:
                 raise InstanceError(f"the publication was dropped in database {database}, as after a failover")
             if row := server.execute(sql.SQL("SELECT change FROM {name}.changes").format(**NAMES)).fetchone():
                 raise InstanceError(f"{row[0]} in database {database}")
+            if is_complete != (True,):  # a crash empties the record of the change
+                raise InstanceError(f"a table has changed in database {database}")
     for database in databases(conninfo):
         with connected(conninfo, database) as server:
             if server.execute(LARGE_OBJECTS).fetchone() == (True,):

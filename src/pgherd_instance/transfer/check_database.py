@@ -140,8 +140,7 @@ def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, 
             continue
         size = sizes.get(table.name, 0)
         problem = f"the table {table.name} ({readable(size)}) is copied during the switch, because {table.unreplicated}"
-        change = "SET LOGGED" if "unlogged" in table.unreplicated else "ADD PRIMARY KEY (…) or REPLICA IDENTITY FULL"
-        fix = f"{in_database(source.name, f'ALTER TABLE {table.identifier.as_string()} {change}')}; or {DUMP}"
+        fix = f"{in_database(source.name, table.fix)}; or {DUMP}" if table.fix else DUMP
         yield Obstacle(f"{problem}, and that takes too long", fix) if size > direct.SMALL else problem
     if count := source.session.execute(LARGE_OBJECTS).fetchall()[0][0]:
         size = source.value("SELECT pg_table_size('pg_largeobject')")

@@ -203,7 +203,7 @@ def _restore(entry: Entry, target: Database) -> None:
 def _is_omitted(kind: str, name: str) -> bool:
     if kind == "EXTENSION" or (kind == "COMMENT" and name.startswith("EXTENSION ")):
         return not tables.is_transferred(name.removeprefix("EXTENSION ").strip('"'))
-    return kind == "TRIGGER" and f" {PREFIX}" in name
+    return kind in ("TRIGGER", "EVENT TRIGGER") and f" {PREFIX}" in f" {name}"
 
 
 def _listed(listing: str) -> set[str]:

@@ -2,7 +2,7 @@
 
 * A slot that retains more WAL than the limit is dropped. Only that frees the disk; a pause alone would fill it. If it
   is the slot of one table's copy, the finished tables keep following. At half the limit, no new work starts.
-* If a published table loses its replica identity, it is withdrawn, because PostgreSQL rejects its updates.
+* A table that can no longer be published is withdrawn, unless the event trigger of :mod:`replication` has done so.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from collections.abc import Sequence
 import psycopg
 from psycopg import sql
 
+from pgherd_instance.server import publishable
 from pgherd_instance.transfer import replication
 from pgherd_instance.transfer.sides import Database, Link, first_line
 
@@ -22,13 +23,7 @@ logger = logging.getLogger(__name__)
 INTERVAL = 2.0
 EXCEEDED, COPY_EXCEEDED = "exceeded", "copy exceeded"
 """Keys of the state, for the main slot and for that of a table's copy. The value is the limit that was exceeded."""
-WITHOUT_IDENTITY = """
-SELECT n.nspname, c.relname FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
-JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
-WHERE p.pubname = %s AND c.relreplident <> 'f' AND NOT EXISTS (
-  SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
-  AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident))
-"""
+PUBLISHED = "SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE pubname = %s"
 
 
 class Guard:
@@ -78,5 +73,6 @@ def protect(source: Database, limit: int) -> None:
                 source.put(COPY_EXCEEDED if is_of_copy else EXCEEDED, str(limit))
             finally:  # a full disk may refuse the record
                 replication.drop_slots(source, slot if is_of_copy else "")
-    for row in source.run(WITHOUT_IDENTITY, source.server.name).fetchall():
-        source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=sql.Identifier(*row))
+    published = [oid for (oid,) in source.run(PUBLISHED, source.server.name).fetchall()]
+    for problem in publishable.problems(source.session, published):
+        source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=sql.Identifier(*problem.parts))

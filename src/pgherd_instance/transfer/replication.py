@@ -16,7 +16,9 @@ from collections.abc import Iterator, Sequence
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade.subscriber import END
+from pgherd_instance.server import publishable
 from pgherd_instance.transfer import tables
 from pgherd_instance.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.transfer.tables import Table
@@ -41,6 +43,21 @@ SELECT slot_name::text, active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), restar
 WHERE database = current_database() AND (strpos(slot_name, %s) = 1 OR slot_name ~ ('^pg_\\d+_sync_\\d+_' || %s || '$'))
 """
 MARK = "INSERT INTO {name}.marks AS m VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET mark = m.mark + 1 RETURNING mark"
+# Dropping a table, which is frequent for temporary ones, leaves the keys of the others alone.
+WITHDRAW = """
+CREATE FUNCTION {name}.withdraw() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  lost regclass;
+BEGIN
+  IF tg_tag ~ '^(ALTER TABLE|DROP (?!TABLE))' THEN
+    FOR lost IN SELECT u.oid FROM ({unidentified}) u JOIN pg_publication_rel r ON r.prrelid = u.oid
+                JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = {text} LOOP
+      EXECUTE 'ALTER PUBLICATION {name} DROP TABLE ONLY ' || lost;
+    END LOOP;
+  END IF;
+END $$"""
+ON_DDL = "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE PROCEDURE {name}.withdraw()"
 RELEASED_WITHIN = 30.0
 POLL_INTERVAL = 0.01
 
@@ -65,7 +82,17 @@ def publish(link: Link) -> None:
     if source.value("SELECT 1 FROM pg_publication WHERE pubname = %s", source.server.name) is None:
         # PostgreSQL 10 cannot apply TRUNCATE.
         options = sql.SQL(" WITH (publish = 'insert, update, delete')" if link.target.major < 11 else "")
-        source.run("CREATE PUBLICATION {name} FOR TABLE {name}.marks{options}", options=options)
+        with source.session.transaction():
+            source.run("CREATE PUBLICATION {name} FOR TABLE {name}.marks{options}", options=options)
+            _watch_ddl(source)
+
+
+def _watch_ddl(source: Database) -> None:
+    """Withdraw a table in the transaction that takes its key. A user who may not do that relies on :mod:`guard`."""
+    source.run("DROP FUNCTION IF EXISTS {name}.withdraw() CASCADE")
+    with contextlib.suppress(errors.InsufficientPrivilege), source.session.transaction():
+        source.run(WITHDRAW, unidentified=sql.SQL(publishable.UNIDENTIFIED), text=sql.Literal(source.server.name))
+        source.run(ON_DDL)
 
 
 def published(source: Database) -> set[str]:
@@ -74,9 +101,15 @@ def published(source: Database) -> set[str]:
 
 
 def add(source: Database, table: Table) -> None:
-    """Publish a table. Without the lock, older servers can omit the changes of a transaction that is running."""
+    """Publish a table. Raises InstanceError if that would break its writes.
+
+    Without the lock, older servers can omit the changes of a transaction that is running.
+    """
+    adding = sql.SQL("ALTER PUBLICATION {} ADD TABLE ONLY {}")
+    adding_it = adding.format(sql.Identifier(source.server.name), table.identifier)
     with tables.locked(source, table):
-        source.run("ALTER PUBLICATION {name} ADD TABLE ONLY {table}", table=table.identifier)
+        for problem in publishable.attempt(source.session, adding_it, [table.oid]):
+            raise InstanceError(f"the table {table.name} of {source} {problem.reason}. To fix: {problem.fix}")
 
 
 def withdraw(source: Database, unwanted: Sequence[Table]) -> None:
@@ -135,7 +168,7 @@ def drop_slots(source: Database, only: str = "") -> None:
 def unpublish(source: Database) -> None:
     """Drop the slots and the publication."""
     drop_slots(source)
-    source.run("DROP PUBLICATION IF EXISTS {name}")
+    source.run("DROP PUBLICATION IF EXISTS {name}; DROP FUNCTION IF EXISTS {name}.withdraw() CASCADE")
 
 
 def subscription(target: Database) -> str:

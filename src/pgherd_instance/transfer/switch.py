@@ -151,6 +151,8 @@ def watch_way_back(link: Link, current: Definitions) -> str:
             target.put(NO_WAY_BACK, f"{target} has lost its replication slot, as happens in a failover")
         elif definitions.checksum(current.of(target)) != target.get("definitions"):
             target.put(NO_WAY_BACK, f"the definitions of {target} have changed")
+        elif withdrawn := {table.name for table in tables.replicated(target)} - replication.published(target):
+            target.put(NO_WAY_BACK, f"the table {min(withdrawn)} of {target} was without a replica identity")
     if reason := target.get(NO_WAY_BACK):
         replication.unpublish(target)
         replication.unsubscribe(link.source)

@@ -1,7 +1,7 @@
 """The tables and sequences that a transfer moves, and how each table travels.
 
-A table is published only if that cannot break the source: PostgreSQL rejects UPDATE and DELETE on a published table
-without a replica identity. The other tables are copied while writes are stopped.
+A table is published only if that cannot break the source (:mod:`pgherd_instance.server.publishable`). The other tables
+are copied while writes are stopped.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from psycopg import errors, sql
 
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.server import publishable
 from pgherd_instance.transfer.request import PREFIX
 from pgherd_instance.transfer.services import SERVICE_EXTENSION
 from pgherd_instance.transfer.sides import Database
@@ -29,18 +30,11 @@ MONITORING = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_auth_mon",
 """Extensions that each server provides for itself."""
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
 TABLES = """
-SELECT n.nspname, c.relname, c.relkind, c.relpersistence,
+SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence,
   ARRAY(SELECT attname::text FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
         AND coalesce(to_jsonb(a) ->> 'attgenerated', '') = '' ORDER BY attnum),
-  EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
-          AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident)),
   (SELECT attname::text FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
    WHERE indrelid = c.oid AND indisprimary AND atttypid IN (20, 21, 23)),
-  c.relreplident = 'f' AND NOT EXISTS (
-    SELECT FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid WHERE attrelid = c.oid AND attnum > 0
-    AND (to_jsonb(a) ->> 'attgenerated' <> '' OR ltrim(t.typname, '_') IN
-         ('box', 'circle', 'json', 'line', 'lseg', 'path', 'point', 'polygon', 'xml')
-         AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate))),
   c.relfilenode || '.' || c.relnatts, pg_has_role(c.relowner, 'USAGE'), c.relowner::regrole::text,
   c.relforcerowsecurity, e.extname::text, e.extcondition[array_position(e.extconfig, c.oid)]
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -64,15 +58,18 @@ WHERE c.relkind = 'S' AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.e
 class Table:
     """``name`` is qualified and quoted. ``unreplicated`` is the reason why the table cannot be published, if any.
 
-    ``key`` is the first column of the primary key if it is an integer. ``file`` changes with each TRUNCATE, rewrite
-    or new column. ``condition`` is the WHERE clause that selects the user's rows in an extension's table.
+    ``fix`` makes it publishable. ``key`` is the first column of the primary key if it is an integer. ``file`` changes
+    with each TRUNCATE, rewrite or new column. ``condition`` is the WHERE clause that selects the user's rows in an
+    extension's table.
     """
 
+    oid: int
     name: str
     parts: tuple[str, str]
     columns: tuple[str, ...]
     has_rows: bool
     unreplicated: str
+    fix: str
     key: str | None
     file: str
     is_owned: bool
@@ -113,24 +110,28 @@ def is_transferred(extension: str) -> bool:
 def read(database: Database) -> list[Table]:
     """Return the user's tables, including partitioned ones."""
     tables = []
+    problems = {problem.oid: problem for problem in publishable.problems(database.session)}
     for row in database.run(TABLES, ignored(database)).fetchall():
-        schema, relation, kind, persistence, columns, has_index, key, is_full, file, *rest = row
+        oid, schema, relation, kind, persistence, columns, key, file, *rest = row
         is_owned, owner, hides_rows, extension, condition = rest
         if extension and not is_transferred(extension):
             continue
-        unreplicated = (
-            f"it belongs to the extension {extension}" if extension
-            else "it is unlogged" if persistence != "p"
-            else "" if has_index or is_full
-            else "it has no usable primary key or replica identity"
+        name, problem = sql.Identifier(schema, relation).as_string(), problems.get(oid)
+        unreplicated, fix = (
+            (f"it belongs to the extension {extension}", "") if extension
+            else ("it is unlogged", f"ALTER TABLE {name} SET LOGGED") if persistence != "p"
+            else (f"it {problem.reason}", problem.fix) if problem
+            else ("", "")
         )  # fmt: skip
         tables.append(
             Table(
+                oid=oid,
                 name=name_of(schema, relation),
                 parts=(schema, relation),
                 columns=tuple(columns),
                 has_rows=kind == "r",
                 unreplicated=unreplicated,
+                fix=fix,
                 key=key,
                 file=file,
                 is_owned=is_owned,
