@@ -24,6 +24,7 @@ from localkube.node import processes
 from localkube.node.sandbox import Sandbox, probe
 from pauses import pauses
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
+from pgherd_instance.patroni import access
 from postgresql_server import binaries
 from scratch import scratch_folder
 from system_processes import command_lines
@@ -163,8 +164,12 @@ class Pod:
             return {}
 
     def configure(self, patch: Mapping[str, Any]) -> None:
-        """Change Patroni's dynamic configuration from inside the pod."""
-        assert self.steer("PATCH", "/config", patch, source=self.address) == 200
+        """Change Patroni's dynamic configuration."""
+        assert self.steer("PATCH", "/config", patch, password=self.api_password) == 200
+
+    @property
+    def api_password(self) -> str:
+        return access.login(self.variables["PGPASSWORD_SUPERUSER"])["password"]
 
     def steer(self, method: str, path: str, body: Mapping[str, Any], source: str = "", password: str = "") -> int:
         """Return Patroni's response to a client at that address."""

@@ -68,6 +68,6 @@ def interrupted(pod: Pod, command: Sequence[str], lock: str) -> int:
     wait("the lock is taken", lambda: pod.sql(f"{SESSIONS} wait_event = 'PgSleep'") == "1", pod)
     process = pod.begin(*command)
     wait("the command waits", lambda: pod.sql(f"{SESSIONS} wait_event_type = 'Lock'") != "0", pod)
-    assert pod.steer("POST", "/restart", {}, source=pod.address) == 200
+    assert pod.steer("POST", "/restart", {}, password=pod.api_password) == 200
     blocker.wait(PATIENCE)
     return process.wait(PATIENCE)

@@ -132,7 +132,7 @@ def check_kubernetes(pods: Pods, primary: Pod, replica: Pod, mode: str) -> None:
 
 
 def check_steering(pod: Pod) -> None:
-    """Check that only callers in the pod, or with the password derived from the superuser's, can control Patroni."""
+    """Check that only patronictl, or callers with the password derived from the superuser's, can control Patroni."""
     password = api_password(Secret(pod.variables["PGPASSWORD_SUPERUSER"])).reveal()
     for method, path in (
         ("POST", "/restart"),
@@ -142,8 +142,9 @@ def check_steering(pod: Pod) -> None:
     ):
         assert pod.steer(method, path, {}) == 401
         assert pod.steer(method, path, {}, password="guessed") == 401
+        assert pod.steer(method, path, {}, source=pod.address) == 401, "a service mesh connects like this"
     assert pod.steer("PATCH", "/config", {"ttl": 31}, password=password) == 200
-    assert pod.steer("PATCH", "/config", {"ttl": None}, source=pod.address) == 200
+    assert pod.steer("PATCH", "/config", {"ttl": None}, password=password) == 200
     assert "Reload request received" in pod.run("patronictl", "reload", pod.name.rpartition("-")[0], "--force")
 
 

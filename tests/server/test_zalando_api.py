@@ -149,9 +149,9 @@ def test_only_the_pod_itself_is_loopback(address: str, own: bool) -> None:
     assert not is_loopback(None)
 
 
-def request(address: str, token: str = "") -> BaseRequest:
-    transport = Mock()
-    transport.get_extra_info = lambda name, default=None: (address, 1) if name == "peername" else default
+def request(address: str, token: str = "", to: str = "127.0.0.1") -> BaseRequest:
+    transport, ends = Mock(), {"peername": (address, 1), "sockname": (to, 8080)}
+    transport.get_extra_info = lambda name, default=None: ends.get(name, default)
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     return make_mocked_request("GET", "/config/", headers, transport=transport)
 
@@ -159,6 +159,8 @@ def request(address: str, token: str = "") -> BaseRequest:
 def test_the_token_opens_the_configuration_and_an_absent_one_opens_nothing() -> None:
     token = Secret("right")
     assert may_read_all(request("127.0.0.1"), token)
+    assert not may_read_all(request("127.0.0.6"), token)
+    assert not may_read_all(request("127.0.0.1", to="10.0.0.8"), token)
     assert may_read_all(request("10.0.0.7", "right"), token)
     assert not may_read_all(request("10.0.0.7", "wrong"), token)
     assert not may_read_all(request("10.0.0.7"), token)

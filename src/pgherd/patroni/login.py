@@ -1,6 +1,6 @@
 """Credentials for the Patroni requests that restart, switch over or reconfigure.
 
-pgherd's image accepts these from inside the pod, or with a password derived from the superuser's. Both sides already
+pgherd's image accepts these at ``localhost``, or with a password derived from the superuser's. Both sides already
 know that one, so nothing new is stored, and the derived password cannot log in to the database. The server side is
 ``src/pgherd_instance/patroni/access.py``. Other images ignore the password by default.
 """

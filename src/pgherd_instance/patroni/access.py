@@ -1,8 +1,8 @@
 """Requires a password for changes through Patroni's REST API. Reading needs none.
 
 The password is derived from the superuser's, so the operator knows it (``src/pgherd/patroni/login.py``). patronictl
-reads it from the configuration file. Any process in the pod could do the same, so requests from inside the pod need no
-password, and scripts that call ``localhost:8008`` keep working.
+reads it from the configuration file. Scripts in the pod that call ``localhost:8008`` need none. The pod's own address
+proves nothing, because the proxy of a service mesh delivers every client's requests from there or from 127.0.0.6.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Any
 
 USER = "pgherd"
 PURPOSE = b"Patroni's REST API"
+LOCALHOST = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
 
 
 def login(superuser_password: str) -> dict[str, str]:
@@ -28,11 +29,12 @@ def install() -> None:
     check = RestApiServer.check_access
 
     def with_own_pod(self: Any, request: Any, **options: Any) -> Any:
-        return _is_from_here(request) or check(self, request, **options)
+        ends = request.client_address[0], request.request.getsockname()[0]
+        return is_from_here(*ends) or check(self, request, **options)
 
     RestApiServer.check_access = with_own_pod
 
 
-def _is_from_here(request: Any) -> bool:
-    """Return True if both ends have the same address, which is only possible inside the pod."""
-    return bool(request.client_address[0] == request.request.getsockname()[0])
+def is_from_here(client: str, server: str) -> bool:
+    """True if both ends of a connection are 127.0.0.1 or ::1."""
+    return {client, server} <= LOCALHOST

@@ -11,7 +11,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from ipaddress import ip_address
 from typing import Any
 
 from aiohttp.web_request import BaseRequest
@@ -49,20 +48,21 @@ class Start:
 
 
 def may_read_all(request: BaseRequest, token: Secret) -> bool:
-    """From this machine (in a pod: from this pod), or with ``Authorization: Bearer TOKEN``."""
+    """True for a request to ``localhost``, or with ``Authorization: Bearer TOKEN``."""
     scheme, _, given = request.headers.get("Authorization", "").partition(" ")
     if token and scheme.lower() == "bearer" and hmac.compare_digest(given.strip().encode(), token.reveal().encode()):
         return True
-    return is_loopback(request.remote)
+    return is_from_here(request.remote, request.get_extra_info("sockname", ("",))[0])
+
+
+def is_from_here(client: str | None, server: str | None) -> bool:
+    """True if both ends of a connection are local. A service mesh delivers other clients from 127.0.0.6."""
+    return is_loopback(client) and is_loopback(server)
 
 
 def is_loopback(address: str | None) -> bool:
-    """Also for an IPv4 address in the notation of IPv6, as a socket for both shows it."""
-    try:
-        parsed = ip_address(address or "")
-    except ValueError:
-        return False
-    return (getattr(parsed, "ipv4_mapped", None) or parsed).is_loopback
+    """True for 127.0.0.1 and ::1. A socket for both families shows the former in the notation of IPv6."""
+    return address in ("127.0.0.1", "::1", "::ffff:127.0.0.1")
 
 
 def open_part(config: OperatorConfiguration) -> dict[str, Any]:
