@@ -35,7 +35,8 @@ async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration)
 async def restart(patroni: Members, step: RestartMember) -> None:
     """Restart a member, unless it has already restarted or no longer needs to.
 
-    Raises Unreachable if Patroni is busy with another action. The next pass observes the result.
+    A slow restart counts as done once it has begun: the member is then unhealthy, so no other one restarts. Raises
+    Unreachable if Patroni is busy with another action. The next pass observes the result.
     """
     client = patroni.at(step.address)
     status = await client.status()
@@ -44,6 +45,10 @@ async def restart(patroni: Members, step: RestartMember) -> None:
         return
     try:
         await client.restart(only_if_pending=not step.started_at)
+    except Unreachable:
+        now = await patroni.at(step.address, timeout=ALIVE_WITHIN).status()
+        if not now.is_changing and now.started_at in ("", status.started_at):
+            raise
     except PatroniError as refusal:
         if refusal.code != _UNAVAILABLE:
             raise

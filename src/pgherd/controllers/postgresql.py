@@ -36,6 +36,7 @@ from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRES_OPERATIONS, POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.observe.databases import Databases
+from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
 from pgherd.observe.parameter_trial import ParameterTrials
 from pgherd.plan.plan import Plan, Section
@@ -73,6 +74,7 @@ class Controller:
     counters: PassCounters = field(default_factory=PassCounters)
     unfinished: Unfinished = field(default_factory=Unfinished)
     trials: ParameterTrials = field(default_factory=ParameterTrials)
+    silences: Silences = field(default_factory=Silences)
 
     def on_change(self, change: Change) -> None:
         """Queue the affected clusters. Live changes take priority over the initial list."""
@@ -190,6 +192,7 @@ class Controller:
             if not gone and any(planned.plan.steps) and await deleted_with_crd(self.clients.kube, resource):
                 return replace(planned, plan=Plan(resource.key, (Section("deletion", blocked=(HELD,)),)))
             return planned
+        observed = replace(observed, instances=self.silences.note(resource.key, observed.instances, time.monotonic()))
         observed = replace(observed, rollout_wait_reason=self.rollout.rollout_wait_reason(resource, config))
         trial = partial(self.trials.refused, self.clients.kube)
         return await plan_pass(observed, config, self.databases, now, trial)
@@ -232,6 +235,7 @@ class Controller:
                 self.deleted.pop(key, None)
             self.databases.forget(key)
             self.trials.forget(key)
+            self.silences.forget(key)
         elif planned.context is not None and isinstance(catalogs := planned.observed.catalogs, Catalogs):
             if catalogs.is_whole and not planned.plan.read_again:
                 self.databases.settle(planned.observed, planned.context)

@@ -27,6 +27,9 @@ TEMPLATE_DIGEST = "pgherd.io/template"
 PATRONI_STATUS = "status"
 """Pod annotation in which Patroni keeps all that the other members know of this one."""
 
+LONG_SILENCE = 30.0
+"""Seconds without an answer after which a member is reported. A busy one can miss a single request."""
+
 START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
@@ -69,6 +72,8 @@ class Instance:
     member: Member | None = None
     status: MemberStatus | None = None
     """Response of its own Patroni; None if that is unreachable."""
+    silent_for: float | None = None
+    """Seconds since its running container first gave no answer about PostgreSQL; None if it answers."""
     lost: bool = False
     """True if its node is unreachable. Its state is then unknown, except that a leader's lock expires."""
     trouble: str = ""
@@ -99,7 +104,13 @@ class Instance:
     def is_healthy(self) -> bool:
         """True if the pod runs, its PostgreSQL is up and known to Patroni, and a primary accepts writes."""
         is_running = self.running and not self.terminating and (self.is_leader or not self.lost)
-        return is_running and self.member is not None and self.member.is_healthy and not self.refuses_writes
+        is_up = self.member is not None and self.member.is_healthy and not (self.status and self.status.is_changing)
+        return is_running and is_up and not self.refuses_writes
+
+    @property
+    def is_unresponsive(self) -> bool:
+        """True after a long silence. On Kubernetes, the state that a hung member has published never expires."""
+        return self.silent_for is not None and self.silent_for >= LONG_SILENCE
 
     @property
     def is_confirmed_leader(self) -> bool:

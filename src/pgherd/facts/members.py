@@ -137,6 +137,11 @@ class MemberStatus:
     patroni_version: str = ""
     """Patroni's version, for example 4.1.0."""
 
+    @property
+    def is_changing(self) -> bool:
+        """True while PostgreSQL stops or starts. Other members learn this only after Patroni's next loop."""
+        return self.state in ("stopping", "restarting", "starting")
+
 
 @dataclass(frozen=True)
 class ScheduledSwitchover:

@@ -11,11 +11,14 @@ pods' labels still name the previous leader.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 import aiohttp
 
 from pgherd.errors import PatroniError, Unreachable
+from pgherd.facts.instances import Instance
+from pgherd.facts.key import Key
 from pgherd.facts.members import MemberStatus, PatroniCluster
 from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
@@ -25,6 +28,25 @@ TIMEOUT = 5.0
 """Seconds for one member to answer."""
 STATUS_TIMEOUT = 2.0
 """Timeout for a member's own status. It is short, so that a hung member does not delay the pass."""
+
+
+class Silences:
+    """Remembers since when members have not answered. After a restart of the operator, the count begins again."""
+
+    def __init__(self) -> None:
+        self._since: dict[Key, dict[str, float]] = {}
+
+    def note(self, key: Key, instances: Sequence[Instance], now: float) -> tuple[Instance, ...]:
+        """Return the instances with :attr:`Instance.silent_for`. ``now`` is in monotonic seconds."""
+        before = self._since.pop(key, {})
+        # Patroni says "unknown" if its own query fails.
+        silent = (one for one in instances if one.running and (one.status is None or one.status.state == "unknown"))
+        if since := {instance.uid: before.get(instance.uid, now) for instance in silent}:
+            self._since[key] = since
+        return tuple(replace(one, silent_for=now - since[one.uid]) if one.uid in since else one for one in instances)
+
+    def forget(self, key: Key) -> None:
+        self._since.pop(key, None)
 
 
 async def member_statuses(http: aiohttp.ClientSession, pods: Iterable[Pod]) -> dict[str, MemberStatus]:

@@ -26,8 +26,8 @@ PORT = 8008
 UNAUTHORIZED = 401
 TIMEOUT = 30.0
 """Seconds to wait for a read request, as in the Zalando operator."""
-RESTART_TIMEOUT = 300.0
-"""Seconds for PostgreSQL to stop, with its last checkpoint, and to start again."""
+RESTART_TIMEOUT = 30.0
+"""Seconds to wait for a restart. A longer one continues, and must not block the cluster's status and other work."""
 SWITCHOVER_TIMEOUT = 90.0
 """Patroni answers when it is over, after at most ``2 * max(10, loop_wait)`` seconds; 40 is a long ``loop_wait``."""
 
@@ -112,7 +112,7 @@ class PatroniClient:
         return await self._text("DELETE", "/switchover")
 
     async def restart(self, *, only_if_pending: bool = True) -> str:
-        """Restart this member's PostgreSQL and wait for it.
+        """Restart this member's PostgreSQL, and wait for at most :data:`RESTART_TIMEOUT`.
 
         With ``only_if_pending`` Patroni itself checks, at that moment, that a restart is pending, and refuses with 503
         when it is not, so that a stale plan restarts nothing.

@@ -17,6 +17,10 @@ def state(observed: Observed, instance: Instance) -> str:
         return found
     if instance.member is None:
         return "not known to Patroni"
+    if instance.member.is_healthy and instance.is_unresponsive:
+        return "does not answer"
+    if instance.member.is_healthy and instance.status is not None and instance.status.is_changing:
+        return instance.status.state
     copying = "copying its data" if instance.member.copying else ""
     return instance.member.waits_for_copy or copying or instance.member.state
 

@@ -92,13 +92,13 @@ class PlannedPass:
 
     @property
     def unsettled(self) -> bool:
-        """True if a member is unhealthy or the catalogs were unreadable, so the next pass may see something else."""
+        """True if a member is unhealthy or silent, or the catalogs were unreadable. The next pass may differ."""
         observed = self.observed
         if is_deleting(observed):
             return False
         catalogs = observed.catalogs
         unread = not catalogs.is_whole if isinstance(catalogs, Catalogs) else catalogs is not NOT_ASKED
-        return unread or any(not instance.is_healthy for instance in observed.instances)
+        return unread or any(not one.is_healthy or one.silent_for is not None for one in observed.instances)
 
     @property
     def database(self) -> Address | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from pgherd_instance import whole_files
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.errors import ConfigurationError
 
@@ -28,10 +29,10 @@ def provide(environment: Environment) -> None:
 def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
     """Create a P-256 certificate, valid for ten years. The key always has mode 0600, and appears last."""
     certificate.parent.mkdir(parents=True, exist_ok=True)
-    aside = key.with_name(f"{key.name}.new")
+    aside, public = (file.with_name(f"{file.name}.new") for file in (key, certificate))
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
     command += ["-days", str(VALID_DAYS), "-subj", f"/CN={common_name[:64]}"]
-    command += ["-keyout", str(aside), "-out", str(certificate)]
+    command += ["-keyout", str(aside), "-out", str(public)]
     try:
         subprocess.run(command, check=True, capture_output=True, text=True, umask=0o077)
     except FileNotFoundError:
@@ -40,6 +41,7 @@ def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
         raise ConfigurationError(
             "openssl", f"could not create a certificate: {error.stderr.strip()[-200:]}", "see above"
         ) from None
+    public.replace(certificate)
     aside.replace(key)
 
 
@@ -52,5 +54,4 @@ def files(environment: Environment) -> list[Path]:
 
 def _write(file: Path, text: str) -> None:
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.touch(mode=0o600)
-    file.write_text(text if text.endswith("\n") else text + "\n")
+    whole_files.replace(file, text if text.endswith("\n") else text + "\n")

@@ -18,7 +18,7 @@ from pathlib import Path
 import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
-from pgherd_instance import bootstrap
+from pgherd_instance import bootstrap, whole_files
 from pgherd_instance.config import archive_settings, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
@@ -245,4 +245,4 @@ def write_pam(environment: Environment) -> None:
     from pgherd_instance import token_login
 
     file = environment.paths.run_dir / "pam.d-postgresql"
-    file.write_text(token_login.pam_service(environment.pam_oauth2, environment.variables))
+    whole_files.replace(file, token_login.pam_service(environment.pam_oauth2, environment.variables), 0o644)

@@ -1,8 +1,9 @@
 """Runs the original Patroni with these patches:
 
-* ``access``: changes from outside the pod need a password.
+* ``access``: changes need a password, except from 127.0.0.1 or ::1 to the same.
 * ``archive``: standbys keep WAL until it is archived, and members publish their archive status.
 * ``bootstrap``: a bootstrap survives a failure of the pod or the API server.
+* ``configuration_files``: a starting server never reads a partly written file.
 * ``dead_server``: a synchronous standby takes over at once if PostgreSQL dies or hangs.
 * ``defaults``: default parameters of this image.
 * ``failed_start``: members report why PostgreSQL does not start.

@@ -13,6 +13,7 @@ CHANGES = (
     "access",
     "archive",
     "bootstrap",
+    "configuration_files",
     "dead_server",
     "defaults",
     "failed_start",
