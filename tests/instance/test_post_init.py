@@ -137,3 +137,14 @@ def test_a_broken_database_affects_no_other(server: Server) -> None:
         post_init.run(PEOPLE, conninfo(server))
     assert rows(server, "SELECT to_regclass('metric_helpers.table_bloat') IS NOT NULL") == [(True,)]
     rows(server, "DROP DATABASE aaa")
+
+
+def test_files_that_restored_data_needs_are_named(server: Server) -> None:
+    """The catalogs of a backup from another image name an extension and a library that this one lacks."""
+    rows(server, "CREATE DATABASE restored")
+    rows(server, "CREATE EXTENSION seg; UPDATE pg_extension SET extname = 'gis' WHERE extname = 'seg'", "restored")
+    rows(server, "CREATE FUNCTION own(seg) RETURNS real LANGUAGE c AS 'seg', 'seg_size'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/own.so' WHERE proname = 'own'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/gis-3' WHERE probin = '$libdir/seg'", "restored")
+    assert post_init.run(PEOPLE, conninfo(server)) == {"restored": ["extension gis 1.4", "library own"]}
+    rows(server, "DROP DATABASE restored")

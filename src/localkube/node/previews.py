@@ -7,6 +7,7 @@ program is pointed to those. Debian's signature is checked, but no version is pi
 from __future__ import annotations
 
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from localkube.node.installation import PackageError, Progress, install_once, run
@@ -27,13 +28,25 @@ def install(major: int, cache: Path, patchelf: str, progress: Progress) -> None:
 
     :raises PackageError: this system is not Debian, or the download failed.
     """
-    what, root = f"PostgreSQL {major}", _root(major, cache)
-    if not shutil.which("apt-get") or not KEYS.exists():
-        raise PackageError(f"{what} is a preview from Debian's archive. It runs only on Debian.")
+    if not is_debian():
+        raise PackageError(f"PostgreSQL {major} is a preview from Debian's archive. It runs only on Debian.")
+    unpack(_root(major, cache), major, (f"postgresql-{major}", TESTING, "experimental"), patchelf, progress)
+
+
+def is_debian() -> bool:
+    return bool(shutil.which("apt-get")) and KEYS.exists()
+
+
+def unpack(root: Path, major: int, origin: Sequence[str], patchelf: str, progress: Progress) -> None:
+    """Fill ``root``, unless it exists, with a package that is or needs the server. Raises PackageError.
+
+    ``origin`` is the package, followed by the Debian releases that have it and its dependencies.
+    """
+    what = f"PostgreSQL {major}"
 
     def fill(tree: Path) -> None:
         progress(f"{what}: downloading", 0.05)
-        packages = _download(major, tree.parent / "apt")
+        packages = _download(tree.parent / "apt", *origin)
         progress(f"{what}: unpacking", 0.7)
         everything = tree.parent / "everything"
         for package in packages:
@@ -64,14 +77,14 @@ def _mirror() -> str:
     return mirror
 
 
-def _download(major: int, state: Path) -> list[Path]:
-    """Return the server's package and its dependencies. The system's own package lists stay untouched."""
+def _download(state: Path, package: str, *releases: str) -> list[Path]:
+    """Return the package and its dependencies. The system's own package lists stay untouched."""
     for folder in ("lists/partial", "archives/partial"):
         (state / folder).mkdir(parents=True)
     (state / "status").touch()
     # The lists of these releases expire after a week, and a mirror may be older than that.
     source = f"deb [signed-by={KEYS} check-valid-until=no target=Packages] {_mirror()}"
-    (state / "sources.list").write_text(f"{source} {TESTING} main\n{source} experimental main\n")
+    (state / "sources.list").write_text("".join(f"{source} {release} main\n" for release in releases))
     (state / "preferences").write_text("Package: libpq5\nPin: release a=experimental\nPin-Priority: 990\n")
     settings = {
         "Dir::Etc::preferences": state / "preferences",
@@ -84,5 +97,5 @@ def _download(major: int, state: Path) -> list[Path]:
     }
     options = [f"-o{name}={value}" for name, value in settings.items()]
     run("apt-get", "update", "--error-on=any", "-qq", *options)
-    run("apt-get", "install", f"postgresql-{major}", "--download-only", "--no-install-recommends", "-qq", *options)
+    run("apt-get", "install", package, "--download-only", "--no-install-recommends", "-qq", *options)
     return sorted(state.glob("archives/*.deb"))

@@ -4,18 +4,23 @@ Runs after bootstrap, after each promotion and after upgrades, and is idempotent
 its own transaction, so a missing or broken extension affects only its own objects. Cluster-wide objects go into the
 database of the connection. The others go into every database that allows connections, ``template1`` first, so that new
 databases inherit them.
+
+Extensions with the version in their library's name are updated first, because a new image may lack the library that
+every other statement would load.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from importlib import resources
 
 import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.bootstrap import missing_files
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.logical_upgrade import publisher, subscriber
 from pgherd_instance.main import backup_timer
@@ -24,10 +29,20 @@ logger = logging.getLogger(__name__)
 
 # Advisory lock that serializes concurrent runs: "pgherd" in ASCII.
 LOCK = 0x706768657264
-SETTINGS = (
-    "SET synchronous_commit = 'local'; SET search_path = pg_catalog; SET statement_timeout = 0;"
-    "SET lock_timeout = '1min'; SET default_transaction_read_only = off; SET client_min_messages = warning"
-)
+_SETTINGS = {
+    "synchronous_commit": "local",
+    "search_path": "pg_catalog",
+    "statement_timeout": "0",
+    "lock_timeout": "1min",
+    "default_transaction_read_only": "off",
+    "client_min_messages": "warning",
+}
+SETTINGS = "; ".join(f"SET {name} = '{value}'" for name, value in _SETTINGS.items())
+_WITHOUT_LOADER = {"timescaledb.disable_load": "on"}
+"""Keeps TimescaleDB from loading its library at the first statement of a session."""
+_DATABASES = """
+SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname <> 'template1', datname
+"""
 # Extension → SQL file with the objects that depend on it.
 IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
 # Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
@@ -54,7 +69,7 @@ def main(arguments: Sequence[str]) -> int:
     human_role, target = arguments[0], arguments[-1]
     conninfo = target if "=" in target or "://" in target else make_conninfo(dbname=target)
     try:
-        run(human_role, conninfo)
+        missing_files.publish(run(human_role, conninfo))
     except psycopg.Error as error:
         raise InstanceError(f"post-init: {_message(error)}") from None
     finally:
@@ -63,37 +78,67 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def run(human_role: str, conninfo: str) -> None:
+def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
     """Create all objects. A failure in one database does not affect the others.
+
+    Returns database → the extensions and libraries that it needs and the image lacks. A failure in such a database is
+    only logged: at the bootstrap of a clone, an error would discard the restored data.
 
     Raises psycopg.Error or InstanceError if an object that needs no extension cannot be created.
     """
-    failed = []
-    with _connect(conninfo) as server:
-        server.execute("SELECT pg_catalog.pg_advisory_lock(%s)", (LOCK,))
-        _cluster_wide(server, human_role)
-        databases = server.execute(
-            "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname <> 'template1', datname"
-        ).fetchall()
-        for (database,) in databases:
+    failed: dict[str, str] = {}
+    missing: dict[str, list[str]] = {}
+    with _connect(conninfo, _WITHOUT_LOADER) as lock:
+        lock.execute("SELECT pg_advisory_lock(%s)", (LOCK,))
+        with lock.transaction():
+            _script(lock, "roles", human_role)
+        databases = [str(name) for (name,) in lock.execute(_DATABASES).fetchall()]
+        stages: list[tuple[str, Callable[[str], list[str] | None]]] = [
+            *((name, _update_libraries) for name in databases),
+            (lock.info.dbname, partial(_with_connection, _cluster_wide)),
+            *((name, partial(_with_connection, partial(_in_database, human_role=human_role))) for name in databases),
+        ]
+        for database, stage in stages:
             try:
-                with _connect(make_conninfo(conninfo, dbname=str(database))) as database_connection:
-                    _in_database(database_connection, human_role)
+                if files := stage(make_conninfo(conninfo, dbname=database)):
+                    missing[database] = files
             except psycopg.Error as error:
-                failed.append(f"{database}: {_message(error)}")
+                failed.setdefault(database, _message(error))
+    for database in failed.keys() & missing.keys():
+        logger.error("post-init: incomplete in database %s: %s", database, failed.pop(database))
     if failed:
-        raise InstanceError(f"post-init: incomplete in database {'; '.join(failed)}")
+        reasons = "; ".join(f"{database}: {reason}" for database, reason in failed.items())
+        raise InstanceError(f"post-init: incomplete in database {reasons}")
+    return missing
 
 
-def _connect(conninfo: str) -> Connection:
-    server = psycopg.connect(conninfo, autocommit=True)
-    server.execute(SETTINGS)
-    return server
+def _connect(conninfo: str, more: Mapping[str, str] | None = None) -> Connection:
+    """Connect without sending a statement."""
+    options = " ".join(f"-c {name}={value}" for name, value in {**_SETTINGS, **(more or {})}.items())
+    return psycopg.connect(conninfo, autocommit=True, options=options)
 
 
-def _cluster_wide(server: Connection, human_role: str) -> None:
-    with server.transaction():
-        _script(server, "roles", human_role)
+def _with_connection(create: Callable[[Connection], None], conninfo: str) -> None:
+    with _connect(conninfo) as server:
+        create(server)
+
+
+def _update_libraries(conninfo: str) -> list[str]:
+    """Update the extensions with versioned libraries, and return what the database still lacks.
+
+    TimescaleDB accepts its update only as the first statement of a session.
+    """
+    with _connect(conninfo, _WITHOUT_LOADER) as catalog:
+        for name in [name for name in UPDATED_ONLY if _is_outdated(catalog, name)]:
+            try:
+                with _connect(conninfo) as server:
+                    server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
+            except psycopg.Error as error:
+                _log_not_updated(catalog, name, error)
+        return list(missing_files.find(catalog, CREATED_HERE))
+
+
+def _cluster_wide(server: Connection) -> None:
     if _extension(server, "pg_auth_mon", "public"):
         _dependent(server, "pg_auth_mon")
     if _extension(server, "pg_cron", "pg_catalog"):
@@ -107,8 +152,6 @@ def _cluster_wide(server: Connection, human_role: str) -> None:
 def _in_database(server: Connection, human_role: str) -> None:
     publisher.forget_abandoned(server)
     subscriber.forget(server)
-    for extension in UPDATED_ONLY:
-        _update(server, extension)
     is_ours = _owns_its_schemas(server)
     if is_ours:
         with server.transaction():
@@ -174,13 +217,17 @@ def _installed(server: Connection, name: str) -> bool:
     return server.execute("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = %s", (name,)).fetchone() is not None
 
 
-def _update(server: Connection, name: str) -> None:
+def _is_outdated(server: Connection, name: str) -> bool:
     outdated = server.execute(
         "SELECT 1 FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname"
         " WHERE extname = %s AND default_version <> extversion",
         (name,),
-    ).fetchone()
-    if outdated is None:
+    )
+    return outdated.fetchone() is not None
+
+
+def _update(server: Connection, name: str) -> None:
+    if not _is_outdated(server, name):
         return
     try:
         with server.transaction():
@@ -188,7 +235,11 @@ def _update(server: Connection, name: str) -> None:
                 server.execute(statement)
             server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
     except psycopg.Error as error:
-        logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _message(error))
+        _log_not_updated(server, name, error)
+
+
+def _log_not_updated(server: Connection, name: str, error: psycopg.Error) -> None:
+    logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _message(error))
 
 
 def _monitored(server: Connection) -> bool:
