@@ -34,6 +34,7 @@ COMMANDS = {
     "follow-upgrade": "pgherd_instance.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.logical_upgrade.preparation:clean_up",
     "prove-backup": "pgherd_instance.archive.prove_backup:main",
+    "check-image": "pgherd_instance.extensions.check:main",
     "check-extensions": "pgherd_instance.extensions.check:main",
     "postgres-log": "pgherd_instance.server.postgres_log:main",
     "read-archive": "pgherd_instance.archive.read_archive:main",
@@ -42,7 +43,9 @@ COMMANDS = {
     "slow": "pgherd_instance.sampler.slow:main",
     "transfer": "pgherd_instance.transfer.main:main",
 }
-FATAL_COMMANDS = ("run", "clone-from-archive", "clone-from-primary", "from-archive", "check-extensions")
+FATAL_COMMANDS = (
+    "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",
+)  # fmt: skip
 """If one of these commands fails, the container exits, and the error becomes its termination message."""
 SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0"
 """Overrides ``ALTER DATABASE … SET`` in our sessions and in those of the PostgreSQL tools that we run. A timeout would

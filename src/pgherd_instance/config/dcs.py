@@ -8,6 +8,7 @@ from typing import Any
 import yaml
 
 from pgherd_instance.config.environment import Environment
+from pgherd_instance.errors import ConfigurationError
 
 # Unless the Kubernetes API is used, the first of these that has variables is chosen.
 FOREIGN = ("ZOOKEEPER", "EXHIBITOR", "CONSUL", "ETCD3", "ETCD")
@@ -34,6 +35,22 @@ def section(environment: Environment) -> dict[str, Any]:
             "ports": [{"port": 5432, "name": "postgresql"}],
         }
     return {"kubernetes": settings, "namespace": environment.namespace}
+
+
+def require_client(configuration: Mapping[str, Any]) -> None:
+    """Raise ConfigurationError if Patroni's configuration names only stores whose client cannot be imported."""
+    stores = [store.lower() for store in FOREIGN if store.lower() in configuration]
+    if not stores or "kubernetes" in configuration:
+        return
+    # Imported on demand: it takes half a second.
+    from patroni.dcs import iter_dcs_classes
+
+    if not any(iter_dcs_classes(dict(configuration))):
+        raise ConfigurationError(
+            f"Patroni's DCS {stores[0]}",
+            "this image has no client for it",
+            f"remove the option etcd_host and the variables {stores[0].upper()}_*, or use the Spilo image",
+        )
 
 
 def _foreign(variables: Mapping[str, str]) -> dict[str, Any]:

@@ -1,7 +1,11 @@
-"""``check-extensions MAJOR...``: tries the declared extensions on an empty server of each major version.
+"""``check-image MAJOR...``: tries this image with a member's environment, before any member gets them.
 
-It runs in a pod of its own, before any member gets the extensions. The reason for a failure becomes the container's
-termination message, which the operator shows in the cluster's status.
+It runs in a pod of its own. The startup code of a member builds Patroni's configuration. An empty server of each major
+version then starts with the libraries of that configuration, and tries ``spec.extensions``. The first major version is
+that of the data, and also tries what the data needs (:mod:`pgherd_instance.extensions.needs`).
+
+The termination message has the reason for a failure, or warnings after a success. The operator shows it in the
+cluster's status.
 """
 
 from __future__ import annotations
@@ -10,81 +14,101 @@ import logging
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.config.environment import parse
+from pgherd_instance.config.configuration import configure
+from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.paths import Paths
 from pgherd_instance.errors import InstanceError
+from pgherd_instance.extensions import needs
 from pgherd_instance.extensions.combine import combine
 from pgherd_instance.extensions.declared import Extension, declared
-from pgherd_instance.main import layout, termination_log, user
+from pgherd_instance.extensions.needs import Server
+from pgherd_instance.main import entry, layout, termination_log, user
 
 logger = logging.getLogger(__name__)
 
-COMMAND = "check-extensions"
+COMMAND = "check-image"
 LIBRARIES = "PGHERD_LIBRARIES"
 """Variable with the libraries that the manifest's parameters load."""
 TIMEOUT = 600
 """Seconds for the server's start and for each statement."""
-UNLOADABLE = ("could not load library", "incompatible library")
-"""Errors of ``LOAD`` that mean a broken library. A sound one may refuse, for example because it must be preloaded."""
-
-Server = psycopg.Connection[tuple[object, ...]]
 
 
 def main(majors: Sequence[str]) -> int:
-    """Return 0 if all extensions work. Raises InstanceError with the first problem."""
+    """Return 0 if members would work. Raises InstanceError with the problems."""
     environment = parse(os.environ)
     if os.geteuid() == 0 and environment.paths.root is None:
         user.drop_root(environment.paths, COMMAND, *majors)
     user.ensure()
     layout.create_socket_directory(environment)
-    extensions = declared(os.environ, environment.paths)
-    check(extensions, environment.paths, majors, os.environ.get(LIBRARIES, ""))
-    logger.info("the extensions work with PostgreSQL %s", " and ".join(majors))
+    try:
+        warnings = check(environment, majors)
+    except InstanceError as error:
+        raise InstanceError(str(error).replace(str(environment.paths.combined.resolve()), "")) from None
+    termination_log.write(termination_log.one_line(warnings))
+    logger.info("the check passed%s", "".join(f"; {warning}" for warning in warnings))
     return 0
 
 
-def check(extensions: Sequence[Extension], paths: Paths, majors: Sequence[str], libraries: str = "") -> None:
-    """Preload, load and create the extensions. ``libraries`` are preloaded first. Raises InstanceError."""
+def check(environment: Environment, majors: Sequence[str]) -> list[str]:
+    """Return the optional needs that the image does not meet. Raises InstanceError if a member would not work.
+
+    Without ``majors``, the newest installed version is tried.
+    """
+    paths, variables = environment.paths, environment.variables
+    extensions = declared(variables, paths)
     if problems := [problem for one in extensions for major in majors if (problem := one.problem(major))]:
         raise InstanceError("; ".join(problems))
     combine(extensions, paths)
-    preloaded = ",".join(filter(None, (libraries, *(name for one in extensions for name in one.preload))))
-    for major in majors:
-        with _server(paths, major, preloaded) as server:
-            for extension in extensions:
-                try:
-                    _try(server, extension, major)
-                except psycopg.Error as error:
-                    parts = (error.diag.message_primary or str(error), error.diag.message_detail or "")
-                    reason = termination_log.one_line(parts).replace(str(paths.combined.resolve()), "")
-                    raise InstanceError(f"extension {extension.name} fails on PostgreSQL {major}: {reason}") from None
+    _, machine = entry.inspect(environment)
+    installed = sorted(machine.installations, key=int)
+    unmet: dict[str, bool] = {}
+    for position, major in enumerate(majors or installed[-1:] or [environment.version]):
+        if major not in installed:
+            raise InstanceError(f"the image has no PostgreSQL {major}, only {', '.join(installed) or 'none'}")
+        configured = configure(environment, replace(machine, data_version=major))
+        preloaded = configured.patroni["postgresql"]["parameters"]["shared_preload_libraries"]
+        with _server(paths, major, ",".join(filter(None, (preloaded, variables.get(LIBRARIES))))) as connect:
+            try:
+                if not position:
+                    unmet = {needs.problem(need, connect): need.optional for need in needs.read(variables)}
+                for extension in extensions:
+                    _try(connect, extension, major)
+            except psycopg.Error as error:
+                raise InstanceError(f"PostgreSQL {major} crashed with a library of the data: {error}") from None
+    if problems := [problem for problem, optional in unmet.items() if problem and not optional]:
+        raise InstanceError("; ".join(problems))
+    return list(filter(None, unmet))
 
 
-def _try(server: Server, extension: Extension, major: str) -> None:
-    if (extension.shared(major) / f"extension/{extension.name}.control").exists():
-        server.execute(sql.SQL("CREATE EXTENSION IF NOT EXISTS {} CASCADE").format(sql.Identifier(extension.name)))
-    for library in sorted(extension.libraries(major).glob("*.so")):
-        if b"Pg_magic_func" not in library.read_bytes():
-            continue  # not a module, but a library that modules need
-        try:
-            server.execute(sql.SQL("LOAD {}").format(sql.Literal(f"$libdir/{library.name}")))
-        except psycopg.Error as error:
-            if server.broken or str(error).startswith(UNLOADABLE):
-                raise
+def _try(connect: Callable[..., Server], extension: Extension, major: str) -> None:
+    """Create the extension and load its libraries. Raises InstanceError."""
+    try:
+        if (extension.shared(major) / f"extension/{extension.name}.control").exists():
+            with connect() as server:
+                create = sql.SQL("CREATE EXTENSION IF NOT EXISTS {} CASCADE")
+                server.execute(create.format(sql.Identifier(extension.name)))
+        for library in sorted(extension.libraries(major).glob("*.so")):
+            if b"Pg_magic_func" in library.read_bytes():  # the others are libraries that modules need
+                with connect("template1") as server:
+                    needs.load(server, library.name)
+    except psycopg.Error as error:
+        reason = termination_log.one_line((error.diag.message_primary or str(error), error.diag.message_detail or ""))
+        raise InstanceError(f"extension {extension.name} fails on PostgreSQL {major}: {reason}") from None
 
 
 @contextmanager
-def _server(paths: Paths, major: str, libraries: str) -> Iterator[Server]:
+def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., Server]]:
+    """Run an empty server, and yield a function that connects to one of its databases."""
     programs, data, sockets = paths.bin_dir(major), paths.data.with_name(f"check_{major}"), paths.sockets(5432)
-    if not (programs / "postgres").exists():
-        raise InstanceError(f"the database image has no PostgreSQL {major}")
     data.parent.mkdir(parents=True, exist_ok=True)
     try:
         _run(programs / "initdb", "-D", data, "-U", "postgres", "--no-sync", "--no-locale", "-E", "UTF8", "-A", "trust")
@@ -101,11 +125,14 @@ def _server(paths: Paths, major: str, libraries: str) -> Iterator[Server]:
             for name, value in settings.items():
                 file.write("{} = '{}'\n".format(name, value.replace("\\", "\\\\").replace("'", "''")))
         _start(programs, data, major)
-        with psycopg.connect(host=str(sockets), port=5432, user="postgres", options="", autocommit=True) as server:
-            yield server
+        yield partial(_connect, sockets)
     finally:
         subprocess.run([programs / "pg_ctl", "stop", "-D", data, "-m", "immediate"], capture_output=True, check=False)
         shutil.rmtree(data, ignore_errors=True)
+
+
+def _connect(sockets: Path, database: str = "postgres") -> Server:
+    return psycopg.connect(host=str(sockets), port=5432, dbname=database, user="postgres", options="", autocommit=True)
 
 
 def _start(programs: Path, data: Path, major: str) -> None:

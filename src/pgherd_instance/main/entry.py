@@ -12,7 +12,7 @@ from typing import NoReturn
 import yaml
 
 from pgherd_instance import imports, supervise
-from pgherd_instance.config import encoding, machine
+from pgherd_instance.config import dcs, encoding, machine
 from pgherd_instance.config.configuration import Configured, configure, membership
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import Machine
@@ -29,7 +29,12 @@ logger = logging.getLogger(__name__)
 
 def prepare() -> tuple[Environment, Machine]:
     """Parse the environment and inspect the machine. Writes nothing. Raises ConfigurationError."""
-    environment = parse(with_secret_files(os.environ))
+    return inspect(parse(with_secret_files(os.environ)))
+
+
+def inspect(environment: Environment) -> tuple[Environment, Machine]:
+    """Inspect the machine. Raises ConfigurationError if Patroni could not use the environment's DCS."""
+    dcs.require_client(membership(environment))
     return environment, machine.observe(environment, encoding.candidates(environment))
 
 
