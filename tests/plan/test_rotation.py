@@ -179,7 +179,7 @@ def test_previous_logins_are_dropped_after_the_retention_and_their_objects_stay(
     ]
     assert lines(plan_cluster(world.cluster), "expired logins") == [
         "drop role/app250101 is held back: it has its own privileges or default privileges in database shop; "
-        "revoke them with DROP OWNED"
+        "revoke them with DROP OWNED. Until then it can log in, unless you run ALTER ROLE … NOLOGIN"
     ]
 
 

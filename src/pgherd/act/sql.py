@@ -10,6 +10,7 @@ guessing, and an MD5 verifier allows logging in.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 
 import psycopg
 from psycopg import errors, sql
@@ -117,7 +118,7 @@ async def _run(conn: Connection, step: SqlStep) -> None:
         case GiveLogin():
             await _give_login(conn, step)
         case RetireLogin():
-            await execute_together(conn, statements.retire_login(step.role, step.name, step.left_at))
+            await _retire_login(conn, step)
         case RestoreLogin():
             await execute_together(conn, statements.restore_login(step.present, step.role))
         case CreateDatabase():
@@ -156,6 +157,14 @@ async def _give_login(conn: Connection, step: GiveLogin) -> None:
         known = await fetch(conn, "SELECT FROM pg_roles WHERE rolname = %s", step.role)
         for command in statements.give_login(step, exists=bool(known)):
             await conn.execute(command)
+
+
+async def _retire_login(conn: Connection, step: RetireLogin) -> None:
+    """Commit the end of the login first, because it must not depend on the new name."""
+    await execute_together(conn, statements.retire_login(step.role, step.left_at))
+    if step.name != step.role:
+        with suppress(errors.DuplicateObject):
+            await _execute(conn, statements.rename_role(step.role, step.name))
 
 
 async def _create_database(conn: Connection, step: CreateDatabase) -> None:

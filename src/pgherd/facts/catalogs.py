@@ -94,6 +94,12 @@ class Catalogs:
     """Database → what is inside; only what was asked for (:mod:`pgherd.facts.contents`)."""
     transaction_id_age: int | None = None
     """Highest transaction ID or multixact age of any database. At two billion, PostgreSQL stops accepting writes."""
+    unread_roles: frozenset[str] = frozenset()
+    """Names of all other roles. They exist, but nothing else is known about them."""
+
+    def has_role(self, name: str) -> bool:
+        """True if the role exists, whether it was asked for or not."""
+        return name in self.roles or name in self.unread_roles
 
     @property
     def is_whole(self) -> bool:

@@ -1,6 +1,6 @@
 """Reads the managed roles and all databases from the catalogs.
 
-Only the requested roles are read, because a cluster may have thousands of others (spec lifecycle 4.6).
+Only the requested roles are read in full, because a cluster may have thousands of others (spec lifecycle 4.6).
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ from pgherd.facts.verifiers import Verifier
 from pgherd.postgres.connection import Connection, Query, fetch_together
 
 _SERVER = """
-SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid), mxid_age(datminmxid)))
+SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid), mxid_age(datminmxid))),
+       ARRAY(SELECT rolname::text FROM pg_roles)
   FROM pg_database
 """
 
@@ -80,11 +81,14 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         (_DATABASES, ()),
     )
     server, memberships, roles, databases = await fetch_together(conn, queries)
+    ((version, age, every_name),) = server
+    read = _read_roles(memberships, roles)
     return Catalogs(
-        server_version=server[0][0],
-        roles=_read_roles(memberships, roles),
+        server_version=version,
+        roles=read,
         databases={name: DatabaseFacts(name, *facts) for name, *facts in databases},
-        transaction_id_age=server[0][1],
+        transaction_id_age=age,
+        unread_roles=frozenset(every_name) - read.keys(),
     )
 
 

@@ -73,20 +73,20 @@ def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:
         yield set_role_setting(step.role, name, value)
 
 
-def retire_login(role: str, name: str, left_at: str) -> tuple[sql.Composed, ...]:
-    """Disable the login, record the time in a setting, and rename the role. Run in one transaction."""
-    renamed = sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(role), sql.Identifier(name))
-    return (
-        alter_role(role, ("NOLOGIN",), None),
-        set_role_setting(role, LEFT, left_at),
-        *([renamed] if name != role else []),
-    )
+def retire_login(role: str, left_at: str) -> tuple[sql.Composed, ...]:
+    """Disable the login and record the time in a setting. Run in one transaction."""
+    return alter_role(role, ("NOLOGIN",), None), set_role_setting(role, LEFT, left_at)
+
+
+def rename_role(role: str, name: str) -> sql.Composed:
+    """``ALTER ROLE … RENAME``."""
+    return sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(role), sql.Identifier(name))
 
 
 def restore_login(present: str, role: str) -> tuple[sql.Composed, ...]:
-    """Undo :func:`retire_login`."""
+    """Undo :func:`retire_login`, and the renaming that followed it."""
     return (
-        sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(present), sql.Identifier(role)),
+        rename_role(present, role),
         alter_role(role, ("LOGIN",), None),
         sql.SQL("ALTER ROLE {} RESET {}").format(sql.Identifier(role), sql.Identifier(LEFT)),
     )

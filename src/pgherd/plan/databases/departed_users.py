@@ -72,7 +72,7 @@ def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
     return RetireLogin(
         reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,
-        name=role.name if previous in catalogs.roles or len(previous.encode()) > 63 else previous,
+        name=role.name if catalogs.has_role(previous) or len(previous.encode()) > 63 else previous,
         left_at=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
     )
 

@@ -37,7 +37,7 @@ def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Ca
     existing, expiry = catalogs.roles.get(name), until.strftime("%Y-%m-%dT%H:%M:%SZ")
     if existing is not None and existing.verifier == Verifier(pending.verifier.reveal()):
         return _answer(cluster, pending, "Approved", f"{name} may log in until {expiry}; {rights.why}")
-    admin = options.team_admin_role if options.team_admin_role in catalogs.roles else ""
+    admin = options.team_admin_role if catalogs.has_role(options.team_admin_role) else ""
     return GiveLogin(
         reason=f"{pending.user} asks for a login, and Kubernetes allows it",
         role=name,

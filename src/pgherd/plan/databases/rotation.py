@@ -175,6 +175,9 @@ def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:
     if login.needed_in:
         database = min(login.needed_in)
         why = f"it has its own privileges or default privileges in database {database}; revoke them with DROP OWNED"
+        if "LOGIN" in login.flags:
+            # An application may still depend on it, so it is not disabled.
+            why += ". Until then it can log in, unless you run ALTER ROLE … NOLOGIN"
         yield Blocked(f"drop role/{login.name}", why)
     elif login.owns_in:
         for database in sorted(login.owns_in):
