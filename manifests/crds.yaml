@@ -3150,6 +3150,10 @@ spec:
                     type: boolean
                     description: 'Allow secrets outside the cluster namespace: `<namespace>.<user>` under `users`, and `secretNamespace`
                       of prepared databases.'
+                  require_namespace_consent:
+                    type: boolean
+                    description: Write a Secret into another namespace only if the ConfigMap `pgherd-consent` there lists
+                      the cluster or its namespace under `secrets-from`. With false, a missing ConfigMap causes a warning.
                   enable_finalizers:
                     type: boolean
                     description: Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do`

@@ -57,13 +57,14 @@ def test_the_list_is_complete() -> None:
         "kubernetes.network_policy_clients",
         "kubernetes.network_policy_operators",
         "kubernetes.pod_security_restricted",
+        "kubernetes.require_namespace_consent",
         "maintenance_window_operations",
         "max_updating_clusters",
         "logical_backup.logical_backup_format",
     }
     assert set(reference_options()) <= set(all_options())
-    assert len(all_options()) == 197
-    assert sum(option.defaults.configmap for option in all_options().values()) == 196
+    assert len(all_options()) == 198
+    assert sum(option.defaults.configmap for option in all_options().values()) == 197
     assert sum(option.defaults.crd for option in all_options().values()) == 196
 
 

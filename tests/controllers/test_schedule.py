@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -12,6 +13,7 @@ from operation_objects import operation
 from pgherd.controllers.schedule import LISTED, OPERATION, SOON, UNHEALTHY_INTERVAL, PassEnd, schedule
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.facts.key import Key
+from pgherd.facts.secret_owner import Recipient
 from pgherd.kube.queue import LONGEST_BACKOFF, Queue
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
@@ -27,6 +29,7 @@ async def pause(members: list[One], *errors: PgherdError, before: int = 30, gran
     """Return the seconds until the next pass, or None for never. ``before`` counts consecutive failures."""
     extra = end.pop("extra", ())
     seen = make_cluster(members, spec={"grants": grants} if grants else {}, extra=extra)
+    seen = replace(seen, observed=replace(seen.observed, recipients=end.pop("recipients", {})))
     queue: Queue[Key] = Queue(draw=lambda: 0.0)
     for _ in range(before if errors else 0):
         queue.retry(KEY)
@@ -49,6 +52,7 @@ async def test_without_a_failure() -> None:
     assert await pause(UNHEALTHY) == UNHEALTHY_INTERVAL
     grants = [{"role": "analyst", "database": "shop", "privileges": ["CONNECT"]}]
     assert await pause(AT_REST, grants=grants) == LISTED
+    assert await pause(AT_REST, recipients={"shop": Recipient()}) == LISTED
 
 
 @pytest.mark.looptime

@@ -57,6 +57,7 @@ OPTIONS_WITHOUT_OBJECT = {
     "resync_period",
     "repair_period",
     "enable_maintenance_windows",
+    "require_namespace_consent",
     "maintenance_windows",
     "maintenance_window_operations",
     "max_updating_clusters",

@@ -14,6 +14,7 @@ from typing import Any
 from pgherd.api.quantity import parse
 from pgherd.desired.manifest import revealed
 from pgherd.desired.poolers.deployment import MIN_READY_SECONDS
+from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 
 _BOOKKEEPING = (
     "uid",
@@ -92,7 +93,12 @@ def _service(object_: dict[str, Any]) -> None:
 
 
 def _secret(object_: dict[str, Any]) -> None:
-    """``stringData`` is only another way to write ``data``."""
+    """``stringData`` is only another way to write ``data``. Only pgherd records the owner of a local Secret."""
+    metadata = object_["metadata"]
+    annotations = metadata.get("annotations") or {}
+    annotations.pop(ORIGINAL, None)
+    if annotations.get(CLUSTER, "").startswith(f"{metadata.get('namespace')}/"):
+        del annotations[CLUSTER]
     data = {key: b64decode(value).decode() for key, value in (object_.pop("data", None) or {}).items()}
     object_["stringData"] = data | (object_.get("stringData") or {})
 

@@ -10,7 +10,7 @@ import pytest
 from pgherd.api.conditions import ClusterStatus
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.secret_owner import CLUSTER
+from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
@@ -21,23 +21,24 @@ from plan.worlds import LEADER, REPLICA, context, effects, lines, make_cluster, 
 USERS = {"users": {"shop.reader": [], "app": []}}
 
 
-def test_a_secret_in_another_namespace_names_its_cluster() -> None:
+def test_every_secret_names_its_cluster() -> None:
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={})
     (desired,) = [step for step in made.steps if step.subject == SHOP]
     metadata = desired.manifest["metadata"]  # type: ignore[attr-defined]
     assert metadata["namespace"] == "shop"
-    assert metadata["annotations"] == {CLUSTER: "pg-demo/acid-demo"}
+    assert metadata["annotations"] == {CLUSTER: "pg-demo/acid-demo", ORIGINAL: f"shop/{metadata['name']}"}
     assert "ownerReferences" not in metadata
     (own,) = [step for step in made.steps if step.subject == APP]
-    assert "annotations" not in own.manifest["metadata"]  # type: ignore[attr-defined]
+    assert own.manifest["metadata"]["annotations"][CLUSTER] == "pg-demo/acid-demo"  # type: ignore[attr-defined]
 
 
 def test_a_secret_of_another_cluster_is_left_alone_and_blocks_only_its_role() -> None:
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[claimed("other/acid-demo")])
-    assert effects(made) == [f"create {APP}"]
+    assert effects(made) == [f"create {APP}", "apply StatefulSet/acid-demo"]
     assert lines(made, "roles") == [
-        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; rename the "
-        "role or, if cluster other/acid-demo no longer exists, remove the annotation pgherd.io/cluster from the Secret"
+        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; give the role "
+        "another name, or its Secret another namespace. To take the Secret over, set its annotation pgherd.io/cluster "
+        "to pg-demo/acid-demo"
     ]
 
 

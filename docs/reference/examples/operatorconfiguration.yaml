@@ -296,6 +296,9 @@ configuration:
     # Allow secrets outside the cluster namespace: `<namespace>.<user>` under `users`, and
     # `secretNamespace` of prepared databases.
     enable_cross_namespace_secret: false
+    # Write a Secret into another namespace only if the ConfigMap `pgherd-consent` there lists the
+    # cluster or its namespace under `secrets-from`. With false, a missing ConfigMap causes a warning.
+    require_namespace_consent: false
     # Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do`
     # until its child objects are deleted. False removes the finalizer.
     enable_finalizers: false

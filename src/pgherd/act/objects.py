@@ -117,7 +117,7 @@ async def create_secret(kube: Kube, step: CreateSecret) -> None:
 
     The create request owns the content, so a later apply of metadata cannot remove it. An existing Secret keeps its
     content and gets our labels, so that the cache sees it. That case raises Conflict, because the rest of the plan has
-    the wrong password.
+    the wrong password. One in another namespace is read without the cache, so the next plan decides about it.
     """
     resource = resource_of("Secret")
     try:
@@ -125,7 +125,10 @@ async def create_secret(kube: Kube, step: CreateSecret) -> None:
     except AlreadyExists:
         current = await kube.get(resource.of(step.manifest))
         _refuse_foreign(current, step.manifest)
-        await kube.apply(resource, without_content(step.manifest))
+        metadata = step.manifest["metadata"]
+        cluster = metadata.get("annotations", {}).get(CLUSTER)
+        if cluster is None or cluster.startswith(f"{metadata['namespace']}/"):
+            await kube.apply(resource, without_content(step.manifest))
         raise Conflict(
             f"{resource.of(step.manifest)} already exists; the next pass uses its password", code=409
         ) from None
@@ -230,7 +233,7 @@ def _refuse_foreign(current: View, manifest: Manifest) -> None:
         metadata = manifest["metadata"]
         raise Conflict(
             f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} belongs to cluster {claimed}; rename the "
-            f"role or, if that cluster is gone, remove the annotation {CLUSTER}",
+            f"role or, if that cluster is gone, change the annotation {CLUSTER}",
             code=409,
             reason="ForeignObject",
         )

@@ -8,19 +8,27 @@ from urllib.parse import quote
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.secret_owner import claimed_by
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import SECRETS
 
 
 async def credentials(session: ReadingSession, members: Members) -> dict[str, SecretObject]:
-    """Role → its Secret in the session's namespace. Raises Forbidden when Secrets may not be listed."""
+    """Role → its Secret in the session's namespace. Raises Forbidden when Secrets may not be listed.
+
+    A cluster of the same name in another namespace gives its Secrets the same labels. Those are left out.
+    """
     selector = ",".join(f"{key}={value}" for key, value in sorted(members.labels.items()))
     objects = await session.kube.list(SECRETS, Selection(session.namespace, selector))
     return {
         secret.data["username"].reveal(): secret
         for secret in objects
-        if secret.data.get("username") and secret.data.get("password")
+        if secret.data.get("username") and secret.data.get("password") and _is_local(secret)
     }
+
+
+def _is_local(secret: SecretObject) -> bool:
+    return claimed_by(secret).partition("/")[0] in ("", secret.metadata.namespace)
 
 
 def pooler_strings(host: str, database: str, role: str) -> Mapping[str, str]:

@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 SOON = 1.0
 """Seconds until the pass that verifies a change. By then Patroni has also seen the event that woke us."""
 LISTED = 60.0
-"""Seconds between checks of ``spec.grants``, because a manual REVOKE causes no event."""
+"""Seconds between checks of ``spec.grants`` and of other namespaces' consent, whose changes cause no event."""
 UNHEALTHY_INTERVAL = 15.0
 """Seconds between passes over an unhealthy cluster."""
 LAG = 5.0
@@ -57,7 +57,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = OPERATION
     if pause is None and planned.unsettled:
         pause = UNHEALTHY_INTERVAL
-    if pause is None and planned.context is not None and planned.context.postgresql.spec.grants:
+    has_grants = planned.context is not None and planned.context.postgresql.spec.grants
+    if pause is None and (has_grants or planned.observed.recipients):
         pause = LISTED
     if planned.context is not None and planned.context.postgresql.spec.max_replica_lag and planned.observed.instances:
         pause = LAG if pause is None else min(pause, LAG)

@@ -58,6 +58,9 @@ class Context:
         are listed by :func:`pgherd.desired.databases.secrets.role_secrets`.
     ``unusable_secrets``
         role name → what is wrong with its Secret; these roles have no credential.
+    ``contested_namespaces``, ``missing_consents``
+        other namespaces that receive Secrets: those where another cluster wants the same names, and warnings about
+        those that have not consented (:mod:`pgherd.plan.secret_access`).
     ``infrastructure_roles``
         by role name; each has a password (spec api 4.3). ``infrastructure_roles_unread`` says why there may be more.
     ``teams``
@@ -112,6 +115,8 @@ class Context:
     config: OperatorConfiguration
     credentials: Mapping[str, Credential] = field(default_factory=dict, repr=False)
     unusable_secrets: Mapping[str, Fault] = field(default_factory=dict)
+    contested_namespaces: frozenset[str] = frozenset()
+    missing_consents: tuple[Fault, ...] = ()
     infrastructure_roles: Mapping[str, InfrastructureRole] = field(default_factory=dict)
     infrastructure_roles_unread: str = ""
     teams: Teams = field(default_factory=Teams)

@@ -24,6 +24,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
@@ -45,6 +46,7 @@ class Observed:
 
     ``children`` in other namespaces (Secrets of roles) are keyed by ``NAMESPACE/name``.
     ``named``: objects that the configuration refers to.
+    ``recipients``: the other namespaces that the manifest puts Secrets into.
     ``unread``: what could not be read, and why: a kind as a whole, or ``Kind NAMESPACE/name``.
     ``surroundings``: kind → names of the objects that all clusters of the namespace share (service accounts, bindings).
     ``leaving``: draining node → reason (:mod:`pgherd.facts.draining_nodes`).
@@ -75,6 +77,7 @@ class Observed:
     image_volumes: bool = False
     rollout_wait_reason: str = ""
     named: NamedObjects = field(default_factory=NamedObjects)
+    recipients: Mapping[str, Recipient] = field(default_factory=dict)
     teams: Teams = field(default_factory=Teams)
     logins: tuple[PendingLogin, ...] = ()
     source_cluster: SourceCluster = field(default_factory=SourceCluster)

@@ -1,17 +1,57 @@
-"""Ownership of Secrets outside their cluster's namespace (spec lifecycle 4.13).
+"""The cluster that a credential Secret belongs to, and the namespaces that receive Secrets (spec lifecycle 4.13).
 
 Labels hold only the cluster's name, which is not unique across namespaces, so an annotation holds the full name. A
-Secret that names another cluster is never written or deleted. One that names no cluster is never deleted.
+Secret that names another cluster is never written or deleted. One in another namespace that names no cluster is never
+deleted.
+
+Users copy Secrets with their annotations, for example to a standby cluster. A second annotation therefore names the
+Secret itself, and a copy belongs to no cluster.
 """
 
 from __future__ import annotations
 
+import re
+from dataclasses import dataclass
+
+from pgherd.facts.key import Key
+from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 
 CLUSTER = "pgherd.io/cluster"
-"""Annotation of a Secret outside the namespace of its cluster: ``NAMESPACE/NAME`` of the resource."""
+"""Annotation of a Secret: ``NAMESPACE/NAME`` of its cluster."""
+ORIGINAL = "pgherd.io/secret"
+"""Annotation of a Secret: ``NAMESPACE/NAME`` of the Secret that :data:`CLUSTER` was written on."""
+
+CONSENT = "pgherd-consent"
+"""The ConfigMap with which a namespace accepts Secrets of clusters in other namespaces."""
+SENDERS = "secrets-from"
+"""Its key: namespaces, or clusters as ``NAMESPACE/NAME``, separated by commas or white space."""
+
+
+@dataclass(frozen=True)
+class Recipient:
+    """Another namespace that a manifest puts Secrets into.
+
+    ``senders`` is the text of its consent, or None without that ConfigMap. ``has_namesake`` is true if it has a cluster
+    of the same name, whose Secrets would have the same names.
+    """
+
+    senders: str | Unknown | None = None
+    has_namesake: bool = False
+
+    def accepts(self, cluster: Key) -> bool:
+        """True if the consent lists the cluster or its namespace."""
+        listed = re.findall(r"[a-z0-9/.-]+", self.senders.lower()) if isinstance(self.senders, str) else []
+        return cluster.namespace in listed or str(cluster) in listed
+
+
+def owner_record(cluster: Key, secret: Key) -> dict[str, str]:
+    """Return the annotations that make a Secret the cluster's."""
+    return {CLUSTER: str(cluster), ORIGINAL: str(secret)}
 
 
 def claimed_by(view: View) -> str:
-    """The cluster that a Secret names as its own; empty when it names none."""
-    return view.metadata.annotations.get(CLUSTER, "")
+    """Return the cluster that a Secret names as its own; empty if it names none, or is a copy."""
+    metadata = view.metadata
+    here = f"{metadata.namespace}/{metadata.name}"
+    return metadata.annotations.get(CLUSTER, "") if metadata.annotations.get(ORIGINAL, here) == here else ""

@@ -28,6 +28,7 @@ from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.teams import Teams
 from pgherd.facts.unknown import Unknown
@@ -42,6 +43,7 @@ from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
+from pgherd.observe.recipients import read_recipients
 from pgherd.observe.source import source_cluster
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
@@ -70,12 +72,14 @@ class Observer:
         names = self._known_names(key, manifest, config, named)
         read = await read_children(self.caches, self.surroundings.kube, key, names)
         children, unread = read.by_kind, {**read.unread, **self.unread}
+        recipients: Mapping[str, Recipient] = {}
         if isinstance(manifest, Postgresql):
             context = Context(postgresql=manifest, config=config)
             secrets = children.setdefault("Secret", {})
             secrets |= claimed_elsewhere(self.caches, key, context)
             if config.kubernetes.enable_cross_namespace_secret:
                 secrets |= await self._secrets_elsewhere(key, manifest, config, unread)
+                recipients = await read_recipients(self.surroundings.kube, context)
         going = draining(self.caches.nodes(), config.kubernetes.node_readiness_label)
         silent = lost(self.caches.nodes())
         observed = Observed(
@@ -89,6 +93,7 @@ class Observer:
             staying=any(node.metadata.name not in {*going, *silent} for node in self.caches.nodes()),
             image_volumes=_has_extensions(manifest) and have_image_volumes(self.caches.nodes()),
             named=named,
+            recipients=recipients,
             teams=await self._teams(resource, manifest, config),
             logins=await pending_logins(self.surroundings.kube, self.caches, key),
             unread=unread,

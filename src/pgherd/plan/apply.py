@@ -16,6 +16,7 @@ from pgherd.desired.network.endpoints import desired_adopted, desired_master_end
 from pgherd.desired.network.services import desired_service
 from pgherd.facts import fingerprint
 from pgherd.facts.config_and_storage import ConfigMap, SecretObject
+from pgherd.facts.secret_owner import CLUSTER
 from pgherd.facts.services import Endpoints
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
@@ -40,6 +41,9 @@ def difference(current: View | None, manifest: Manifest, learned: Container[fing
         return CHANGED
     if isinstance(current, SecretObject) and not fingerprint.same_data(current.data, manifest):
         return CHANGED  # the intent digest excludes Secret values
+    owner = manifest["metadata"].get("annotations", {}).get(CLUSTER)
+    if owner and metadata.annotations.get(CLUSTER) != owner:
+        return EDITED  # the ownership digest does not cover a Secret that was created and never applied
     return "" if fingerprint.is_current(metadata.annotations, metadata.ownership, manifest, learned) else EDITED
 
 

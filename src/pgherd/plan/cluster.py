@@ -21,6 +21,7 @@ from pgherd.plan.comparison.immutable import with_live_claim_labels
 from pgherd.plan.comparison.managed_keys import with_record
 from pgherd.plan.comparison.template import with_change, with_digest
 from pgherd.plan.credentials import PreviousSecrets, previous_secrets
+from pgherd.plan.secret_access import with_contested
 from pgherd.plan.steps import Manifest
 
 
@@ -40,7 +41,7 @@ class Cluster:
         Raises ManifestError when it cannot be built.
         """
         manifest = with_record(self.observed, self.context, with_digest(desired_statefulset(self.context)))
-        manifest = with_declared(self.observed, self.context, manifest)
+        manifest = with_contested(self.context, with_declared(self.observed, self.context, manifest))
         current = self.observed.statefulset
         if current is None:
             return manifest

@@ -28,6 +28,7 @@ from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
+from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.takeover import was_taken_over
 
 
@@ -67,9 +68,14 @@ def build_context(
     bare = with_delivery(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)
-    credentials = {secret.role: _credential(observed, secret, bare, draw, previous) for secret in desired}
+    access = SecretAccess(observed, config, desired)
+    credentials = {
+        secret.role: access.refusal(secret) or _credential(observed, secret, bare, draw, previous) for secret in desired
+    }
     return replace(
         bare,
+        contested_namespaces=access.contested,
+        missing_consents=tuple(access.warnings()),
         credentials={
             role: credential for role, credential in credentials.items() if isinstance(credential, Credential)
         },
@@ -95,7 +101,7 @@ def _credential(
 ) -> Credential | Fault:
     if role_secret.origin is RoleOrigin.INFRASTRUCTURE:
         return Credential(username=role_secret.role, password=bare.infrastructure_roles[role_secret.role].password)
-    return credential(observed, role_secret, bare.config, draw, previous)
+    return credential(observed, role_secret, draw, previous)
 
 
 def _sidecar_services(observed: Observed) -> frozenset[str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.context import Credential, NextLogin
 from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME, ROTATED
@@ -14,7 +13,8 @@ from pgherd.errors import Fault
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
-from pgherd.facts.secret_owner import CLUSTER, claimed_by
+from pgherd.facts.secret_owner import claimed_by
+from pgherd.plan.secret_access import secret_fault
 
 PreviousSecrets = Mapping[str, Sequence[SecretObject]]
 """Role → its Secrets under previous names or in a previous namespace, the newest first."""
@@ -49,20 +49,16 @@ def _may_hold(observed: Observed, role_secret: RoleSecret, secret: SecretObject)
 
 
 def credential(
-    observed: Observed,
-    role_secret: RoleSecret,
-    config: OperatorConfiguration,
-    draw: Callable[[], Secret],
-    previous: PreviousSecrets,
+    observed: Observed, role_secret: RoleSecret, draw: Callable[[], Secret], previous: PreviousSecrets
 ) -> Credential | Fault:
-    """Return the content of the Secret, or what is wrong with it.
+    """Return the content of a Secret that the cluster may use, or what is wrong with it.
 
     If the Secret does not exist, use the login from a previous Secret, then from the standby cluster's source, and
     finally a new password. Infrastructure roles are not handled here: their passwords come from the configuration.
     """
     unread = observed.unread_because("Secret", role_secret.namespace, role_secret.name)
     if unread:
-        return _fault(
+        return secret_fault(
             observed,
             role_secret,
             f"cannot be read, so role {role_secret.role} is left as it is",
@@ -72,13 +68,10 @@ def credential(
     if not isinstance(secret, SecretObject):
         known = _renamed(role_secret, previous) or _moved(observed, role_secret) or _of_source(observed, role_secret)
         return known or Credential(username=role_secret.role, password=draw(), stored=False)
-    if owner := _owner(observed, secret, config):
-        fix = f"rename the role or, if {owner} no longer exists, remove the annotation {CLUSTER} from the Secret"
-        return _fault(observed, role_secret, f"belongs to {owner}", fix)
     password = secret.data.get("password")
     if not password:
         fix = "set the password, or delete the Secret to generate a new one"
-        return _fault(
+        return secret_fault(
             observed, role_secret, f"is missing or empty, so role {role_secret.role} is left as it is", fix, "password"
         )
     return _content(role_secret, secret, password)
@@ -131,19 +124,3 @@ def _of_source(observed: Observed, role_secret: RoleSecret) -> Credential | None
 def _next_login(secret: SecretObject) -> NextLogin | None:
     username, password = secret.data.get(NEXT_USERNAME), secret.data.get(NEXT_PASSWORD)
     return NextLogin(username=username.reveal(), password=password) if username and password else None
-
-
-def _owner(observed: Observed, secret: SecretObject, config: OperatorConfiguration) -> str:
-    """Name the other cluster that owns the Secret, if any: by annotation or, in another namespace, by label."""
-    claimed = claimed_by(secret)
-    if claimed:
-        return "" if claimed == str(observed.key) else f"cluster {claimed}"
-    label = secret.metadata.labels.get(config.kubernetes.cluster_name_label, "")
-    if secret.metadata.namespace == observed.key.namespace or label in ("", observed.key.name):
-        return ""
-    return f"a cluster {label}"
-
-
-def _fault(observed: Observed, role_secret: RoleSecret, problem: str, fix: str, key: str = "") -> Fault:
-    place = f"{role_secret.namespace}/" if role_secret.namespace != observed.key.namespace else ""
-    return Fault(f"Secret/{place}{role_secret.name}{f' data.{key}' if key else ''}", problem, fix)

@@ -214,7 +214,7 @@ def _superuser(observed: Observed, config: OperatorConfiguration) -> Credential 
     secrets = role_secrets(Context(postgresql=observed.manifest, config=config))
     secret = next(secret for secret in secrets if secret.role == config.users.super_username)
     previous = credentials.previous_secrets(observed, secrets)
-    found = credentials.credential(observed, secret, config, lambda: Secret(""), previous)
+    found = credentials.credential(observed, secret, lambda: Secret(""), previous)
     return found if isinstance(found, Credential) and found.password else None
 
 

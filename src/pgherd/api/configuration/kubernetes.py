@@ -193,6 +193,10 @@ class Kubernetes(OptionSection):
     """Allow secrets outside the cluster namespace: `<namespace>.<user>` under `users`, and `secretNamespace` of
     prepared databases.
     """
+    require_namespace_consent: bool = option(False)
+    """Write a Secret into another namespace only if the ConfigMap `pgherd-consent` there lists the cluster or its
+    namespace under `secrets-from`. With false, a missing ConfigMap causes a warning.
+    """
     enable_finalizers: bool = option(False)
     """Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do` until its child
     objects are deleted. False removes the finalizer.

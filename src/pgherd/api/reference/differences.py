@@ -91,6 +91,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"configuration\.kubernetes\.require_namespace_consent",
+        "not available: any cluster can write Secrets into any namespace",
+        "available, off by default",
+        "lets a namespace refuse the Secrets of other teams' clusters",
+        {},
+    ),
+    Difference(
         r"configuration\.kubernetes\.(enable_network_policies|network_policy_(clients|operators))",
         "not available: all ports of a pod are open to the network",
         "available, off by default",

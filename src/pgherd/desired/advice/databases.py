@@ -64,6 +64,7 @@ def rotation(ctx: Context) -> Iterator[Notice]:
 def prepared(ctx: Context) -> Iterator[Notice]:
     found = prepared_databases(ctx)
     yield from (Notice("DatabaseSkipped", fault, skips=True) for fault in found.faults)
+    yield from (Notice("NoConsent", fault) for fault in ctx.missing_consents)
     if not ctx.config.kubernetes.enable_cross_namespace_secret:
         for database in found.databases:
             if database.secret_namespace:

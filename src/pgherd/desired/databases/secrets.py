@@ -19,8 +19,9 @@ from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, secret_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
+from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
-from pgherd.facts.secret_owner import CLUSTER
+from pgherd.facts.secret_owner import owner_record
 
 
 class RoleOrigin(IntEnum):
@@ -62,13 +63,13 @@ def roles_without_secret(ctx: Context) -> tuple[RoleSecret, ...]:
 def desired_role_secret(ctx: Context, secret: RoleSecret) -> Manifest:
     """Return the Secret with the credential that the context holds for the role."""
     credential = _credential(ctx, secret)
+    owner = owner_record(Key(ctx.namespace, ctx.name), Key(secret.namespace, secret.name))
     metadata = child_metadata(
-        ctx, secret.name, labels=_labels(ctx, secret.role), annotations=inherited_annotations(ctx)
+        ctx, secret.name, labels=_labels(ctx, secret.role), annotations={**inherited_annotations(ctx), **owner}
     )
     if secret.namespace != ctx.namespace:
         metadata["namespace"] = secret.namespace
         metadata.pop("ownerReferences", None)  # an owner in another namespace does not exist to Kubernetes
-        metadata["annotations"] = {**metadata.get("annotations", {}), CLUSTER: f"{ctx.namespace}/{ctx.name}"}
     data = {
         "username": encoded(credential.username),
         "password": encoded_secret(credential.password),
