@@ -246,5 +246,7 @@ def _frames(new: Callable[[], Decompressor], content: Iterable[bytes]) -> Iterat
 def _next_output(decompressor: Decompressor, data: bytes) -> bytes:
     try:
         return decompressor.decompress(data, max_length=OUTPUT)
+    except MemoryError:
+        raise
     except Exception as error:  # Each library has errors of its own.
         raise Damaged(f"the compressed content cannot be read ({error})") from None

@@ -32,6 +32,7 @@ from pgarchive.data_directory import CONTROL
 from pgarchive.errors import AlreadyStored, ArchiveError
 from pgarchive.ledger import Ledger, Packed
 from pgarchive.manifest import Entry, manifest
+from pgarchive.memory import Budget
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
 from pgarchive.server import Stopped
@@ -48,15 +49,15 @@ Content = Callable[[list[Packed]], Iterator[Piece]]
 class Draft:
     """``part`` may be called by several threads. Leaving the ``with`` block before ``complete`` removes all of it."""
 
-    def __init__(self, archive: Archive, name: BackupName) -> None:
+    def __init__(self, archive: Archive, name: BackupName, budget: Budget | None = None) -> None:
         self.name = name
         self.ledger = Ledger()
-        self._archive = archive
+        self._archive, self._budget = archive, budget or Budget()
         self._directory = f"{name.directory}/tar_partitions"
         self._maker = f"{name.directory}/{MAKER}"
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
-        self._plain = self._stored = 0
+        self._plain = self._stored = self._data = 0
         self._may_exist = False
 
     def __enter__(self) -> Self:
@@ -97,7 +98,7 @@ class Draft:
         self._archive.store.delete(name for name in files if name != self._maker)
 
     def part(self, content: Content, *, repeatable: bool = False) -> None:
-        """Store one tar with files of the data directory. Raises what ``content`` raises, and Unavailable.
+        """Store one tar with files of the data directory. Raises what ``content`` raises, NoMemory and Unavailable.
 
         ``repeatable``: ``content`` may be called again, and makes a tar of the same files then.
         """
@@ -107,10 +108,15 @@ class Draft:
 
         def begin() -> Iterator[Piece]:
             tries.append([])
-            return content(tries[-1])
+            for piece in content(tries[-1]):
+                self._budget.check()
+                yield piece
 
-        self._store(name, begin, repeatable=repeatable)
+        with self._budget.transfer():
+            self._store(name, begin, repeatable=repeatable)
         self.ledger.add(name, tries[-1])
+        with self._lock:
+            self._data += sum(file.size for file in tries[-1])
 
     def _store(self, name: str, begin: Callable[[], Iterable[Piece]], *, repeatable: bool = True) -> None:
         encoded = _Encoded(self._archive.codec, begin)
@@ -135,7 +141,7 @@ class Draft:
             backup,
             uncompressed_size=self._plain,
             compressed_size=self._stored,
-            catalog_size=backup.catalog_size or self._plain,
+            catalog_size=self._data,
         )
         directory, store = self.name.directory, self._archive.store
         store.write(

@@ -35,6 +35,10 @@ class Postponed(Unavailable):
     """The server is shutting down and will retry after its next start. This is not a failure."""
 
 
+class NoMemory(ArchiveError):
+    """The container's memory limit leaves no room for a transfer next to PostgreSQL."""
+
+
 class Damaged(ArchiveError):
     """An object is truncated, corrupt, or encrypted with another key."""
 

@@ -28,6 +28,7 @@ from pgarchive.compression import Piece
 from pgarchive.data_directory import CONTROL, Found, walk
 from pgarchive.draft import Draft
 from pgarchive.ledger import Packed
+from pgarchive.memory import CONTAINER, PATIENCE, Budget, Memory
 from pgarchive.names import BackupName
 from pgarchive.progress import Progress
 from pgarchive.sentinel import Backup
@@ -37,7 +38,8 @@ from pgarchive.store import CHUNK
 @dataclass(frozen=True)
 class Options:
     """``part_size`` in bytes before compression; a restore works on as many parts at once as it has threads.
-    ``no_increment`` as in :class:`pgarchive.sentinel.Backup`.
+    ``no_increment`` as in :class:`pgarchive.sentinel.Backup`. ``threads`` is the most that ``memory`` may allow,
+    and ``patience`` the seconds to wait for it.
     """
 
     threads: int = min(4, os.cpu_count() or 1)
@@ -45,6 +47,11 @@ class Options:
     permanent: bool = False
     user_data: Any = None
     no_increment: str = ""
+    memory: Memory = CONTAINER
+    patience: float = PATIENCE
+
+    def budget(self) -> Budget:
+        return Budget(self.memory, self.patience)
 
 
 def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Backup:
@@ -52,6 +59,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
 
     :raises ServerError: the server refuses, or the session with it ended.
     :raises AlreadyStored: a replica that replayed no checkpoint since its last backup would start at the same place.
+    :raises NoMemory: PostgreSQL needs the memory.
     :raises Unavailable: the upload failed. Whatever was stored is removed.
     """
     started = datetime.now(UTC)
@@ -59,7 +67,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
         identity = server.identify(connection)
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
-        with Draft(archive, BackupName(str(start.segment))) as draft:
+        with Draft(archive, BackupName(str(start.segment)), options.budget()) as draft:
             if identity.in_recovery:
                 # The next restartpoint would remove these segments.
                 recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.replayed(connection))

@@ -30,11 +30,15 @@ STORED_START_LENGTH = _STORED_START.size
 
 @dataclass(frozen=True)
 class Translation:
-    """Replacement for the server's header. It is followed by ``zero_pages`` empty pages, then the server's pages."""
+    """Replacement for the server's header. It is followed by ``zero_pages`` empty pages, then the server's pages.
+
+    ``file_size`` is the size of the restored file in bytes.
+    """
 
     header: bytes
     zero_pages: int
     pages: int
+    file_size: int
 
     @property
     def length(self) -> int:
@@ -59,7 +63,7 @@ def translate(header: bytes) -> Translation:
     listed = set(blocks)
     zeros = [block for block in range(truncation, total) if block not in listed]
     start = _STORED_START.pack(_STORED_MAGIC, total * PAGE, len(zeros) + count)
-    return Translation(start + struct.pack(f"<{len(zeros) + count}I", *zeros, *blocks), len(zeros), count)
+    return Translation(start + struct.pack(f"<{len(zeros) + count}I", *zeros, *blocks), len(zeros), count, total * PAGE)
 
 
 def parse_start(start: bytes) -> tuple[int, int]:

@@ -50,7 +50,8 @@ def back_up(
         connection.upload_manifest(manifest.base_of_increment(parent, stored_manifest))
         copy = connection.start_incremental_backup()
         segment = Segment.at(copy.start_lsn, copy.timeline, identity.segment_size)
-        with Draft(archive, BackupName(str(segment), BackupName.parse(parent.name).start)) as draft:
+        name = BackupName(str(segment), BackupName.parse(parent.name).start)
+        with Draft(archive, name, options.budget()) as draft:
             received = _Received(copy, new_manifest)
             entries = received.entries()
             while first := next(entries, None):
@@ -168,14 +169,16 @@ def _pack(entry: _Entry, packed: list[Packed]) -> Iterable[Piece]:
         size = member.size
         return itertools.chain([_header(member, member.name, size)], reader.pieces(size), [bytes(tar.padding(size))])
     name = f"{directory}/{base.removeprefix(increment.NAME)}"
-    packed.append(Packed(name, modified, content=Content.CHANGED_BLOCKS.value))
-    return _changed_blocks(member, name, reader)
-
-
-def _changed_blocks(member: TarInfo, name: str, reader: tar.Reader) -> Iterator[Piece]:
     start = reader.exactly(increment.SERVER_START_LENGTH)
     length = increment.server_header_length(start)
     translation = increment.translate(start + reader.exactly(length - len(start)))
+    packed.append(Packed(name, modified, size=translation.file_size, content=Content.CHANGED_BLOCKS.value))
+    return _changed_blocks(member, name, reader, translation)
+
+
+def _changed_blocks(
+    member: TarInfo, name: str, reader: tar.Reader, translation: increment.Translation
+) -> Iterator[Piece]:
     yield _header(member, name, translation.length) + translation.header
     yield from itertools.repeat(bytes(increment.PAGE), translation.zero_pages)
     yield from reader.pieces(translation.pages * increment.PAGE)

@@ -6,6 +6,7 @@ WAL-G ignores unknown objects in a backup's directory.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -17,6 +18,17 @@ from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
 
 DOCUMENT = "proof.json"
+NOT_TESTED = "not-tested.txt"
+"""The reason why the last test could not run. It is not in ``DOCUMENT``, where older versions reject unknown keys."""
+_WRONGLY_BLAMED = re.compile(
+    r"the volume has \d+ MB free, too little|\S+ is stored, but cannot be restored before the WAL file"
+    r"|pg_(?:amcheck|verifybackup): status -"
+    r"|(?:a table cannot be read|pg_amcheck): (?!.*, block \d).*(?:has not been populated|could not access file"
+    r"|could not load library|No space left on device|out of (?:shared )?memory"
+    r"|invalid database|is not currently accepting)",
+    re.DOTALL,
+)
+"""Problems that pgherd 0.1 stored although they were the checker's, or no problem at all."""
 
 
 @dataclass(frozen=True)
@@ -45,11 +57,25 @@ def read(archive: Archive, backup: str) -> Proof | None:
     name = f"{BackupName.parse(backup).directory}/{DOCUMENT}"
     try:
         content = json.loads(archive.read(name))
-        return Proof(**{**content, "finished": datetime.fromisoformat(content["finished"])})
+        proof = Proof(**{**content, "finished": datetime.fromisoformat(content["finished"])})
+        return None if _WRONGLY_BLAMED.match(proof.problem) else proof
     except Missing:
         return None
     except (ValueError, TypeError, KeyError) as error:
         raise Damaged(f"{name}: {error}") from None
+
+
+def why_not_tested(archive: Archive, backup: str) -> str:
+    """Return why the last test could not run, or ''. Raises Unavailable."""
+    try:
+        return archive.read(f"{BackupName.parse(backup).directory}/{NOT_TESTED}").decode(errors="replace")
+    except Missing:
+        return ""
+
+
+def write_not_tested(archive: Archive, backup: str, reason: str) -> None:
+    """Store why a test could not run. An earlier result stays. Raises Unavailable."""
+    archive.store.write(f"{BackupName.parse(backup).directory}/{NOT_TESTED}", [reason.encode()])
 
 
 def unsound(archive: Archive, backups: Iterable[Backup]) -> Collection[str]:

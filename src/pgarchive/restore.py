@@ -16,7 +16,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -27,6 +27,7 @@ from pgarchive.archive import Archive
 from pgarchive.data_directory import CONTROL, SERVER_STATE
 from pgarchive.durability import sync, sync_tree
 from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.memory import CONTAINER, Budget, Memory
 from pgarchive.names import BackupName
 from pgarchive.progress import Progress
 from pgarchive.sentinel import Backup, Content
@@ -65,11 +66,17 @@ class NotEmpty(ArchiveError):
 
 @dataclass(frozen=True)
 class Options:
-    """``places`` relocates tablespaces by OID. ``sync`` flushes all files to disk before the restore returns."""
+    """``places`` relocates tablespaces by OID. ``sync`` flushes all files to disk before the restore returns.
+
+    ``threads`` is the most that ``memory`` may allow. ``before_write`` receives the size of each piece before it is
+    unpacked, and ends the restore by raising an error.
+    """
 
     places: Mapping[str, Path] = field(default_factory=dict)
     threads: int = min(4, os.cpu_count() or 1)
     sync: bool = True
+    memory: Memory = CONTAINER
+    before_write: Callable[[int], None] = field(default=lambda _: None)
 
 
 @dataclass(frozen=True)
@@ -90,12 +97,13 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     :raises NotEmpty: ``data`` or the place of a tablespace has files.
     :raises Damaged: an object cannot be read; ``data`` cannot be started then.
     :raises Missing: a part of a backup is gone.
+    :raises NoMemory: the container has no memory to spare.
     :raises Unavailable: the store does not answer.
     """
     newest = chain[-1]
     _prepare(data, newest, options.places)
     progress = Progress(f"restoring {newest.name}", sum(backup.compressed_size for backup in chain))
-    unpacking = _Unpacking(data, progress)
+    unpacking = _Unpacking(data, progress, options)
     for backup, selection in zip(chain, _select(archive, chain), strict=True):
         stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
         if not stored:
@@ -200,16 +208,27 @@ class _Unpacking:
     files.
     """
 
-    def __init__(self, data: Path, progress: Progress) -> None:
+    def __init__(self, data: Path, progress: Progress, options: Options) -> None:
         self._data, self._progress = data, progress
+        self._budget, self._before_write = Budget(options.memory), options.before_write
         self.control = b""
 
     def part(self, archive: Archive, name: str, selection: _Selection) -> None:
-        reader = Reader(name, archive.codec.decode(name, self._progress.counted(archive.store.read(name))))
+        with self._budget.transfer():
+            stored = self._progress.counted(archive.store.read(name))
+            self._unpack(Reader(name, self._checked(archive.codec.decode(name, stored))), selection)
+
+    def _checked(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
+        for piece in pieces:
+            self._budget.check()
+            self._before_write(len(piece))
+            yield piece
+
+    def _unpack(self, reader: Reader, selection: _Selection) -> None:
         for member in tar.members(reader):
             file = member.name.strip("/").removeprefix("./")
             if ".." in file.split("/"):
-                raise Damaged(f"{name} has a file outside of the data directory: {member.name}")
+                raise Damaged(f"{reader.name} has a file outside of the data directory: {member.name}")
             if member.isdir():
                 if selection.directories:
                     self._directory(self._data / file, member.mode)

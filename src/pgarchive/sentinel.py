@@ -49,7 +49,8 @@ class Backup:
 
     ``server_version`` is numeric (170004). ``parent`` is None for a full backup. ``system_identifier`` is 0 in WAL-E
     archives. ``lists_files`` is false if there is no file list. ``no_increment`` is the reason why a full backup was
-    taken although an increment was due.
+    taken although an increment was due. ``catalog_size`` is the size of the restored data; read it through
+    :mod:`pgarchive.data_size`.
     """
 
     name: str

@@ -29,8 +29,6 @@ logger = logging.getLogger(__name__)
 _LONG_HEADER = struct.Struct("<HHIQIIQ")
 """The first page of a segment: magic, flags, timeline, address, remaining length, padding, system identifier."""
 
-_buffers = threading.local()
-
 
 class WalArchive:
     """The WAL of one cluster in a store. May be used by several threads at once."""
@@ -165,12 +163,11 @@ def open_archive(variables: Mapping[str, str]) -> WalArchive:
 
 
 def _pieces(file: Path) -> Iterator[memoryview]:
-    """The file's content in one buffer per thread: fresh ones cost more than the compression."""
-    if not hasattr(_buffers, "piece"):
-        _buffers.piece = memoryview(bytearray(CHUNK))
+    """The file's content in one buffer: a fresh one for each piece costs more than the compression."""
+    buffer = memoryview(bytearray(CHUNK))
     with file.open("rb", buffering=0) as source:
-        while count := source.readinto(_buffers.piece):
-            yield _buffers.piece[:count]
+        while count := source.readinto(buffer):
+            yield buffer[:count]
 
 
 def _read_exactly(descriptor: int, count: int) -> bytes:

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from pgarchive.errors import ArchiveError
+from pgarchive.memory import Turns
 from pgarchive.names import Segment, is_segment
 from pgarchive.wal import WalArchive
 
@@ -29,6 +30,7 @@ class Loader:
     def __init__(self, archive: WalArchive, directory: Path) -> None:
         self._archive, self._directory = archive, directory
         self._threads = ThreadPoolExecutor(THREADS, "loader")
+        self._turns = Turns()
         self._loading: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
         self.clear()
@@ -76,9 +78,11 @@ class Loader:
             for desired in following:
                 loading = self._loading.get(desired)
                 if loading is None or (loading.done() and loading.exception()):
-                    self._loading[desired] = self._threads.submit(
-                        self._archive.fetch, desired, self._directory / desired
-                    )
+                    self._loading[desired] = self._threads.submit(self._load, desired)
+
+    def _load(self, name: str) -> None:
+        with self._turns.turn():
+            self._archive.fetch(name, self._directory / name)
 
     def _remove(self, name: str, _: Future[None]) -> None:
         with contextlib.suppress(OSError):

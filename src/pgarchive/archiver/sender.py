@@ -17,6 +17,7 @@ from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
 
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, Postponed, Unavailable
+from pgarchive.memory import Turns
 from pgarchive.names import is_history
 from pgarchive.wal import WalArchive
 
@@ -37,6 +38,7 @@ class Sender:
     def __init__(self, archive: WalArchive, directory: WalDirectory) -> None:
         self._archive, self._directory = archive, directory
         self._threads = ThreadPoolExecutor(THREADS, "sender")
+        self._turns = Turns()
         self._sending: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
 
@@ -74,7 +76,8 @@ class Sender:
 
     def _send(self, name: str) -> None:
         try:
-            self._archive.push(self._directory.path / name)
+            with self._turns.turn():
+                self._archive.push(self._directory.path / name)
             self._directory.mark(name)
         except (ArchiveError, OSError) as error:
             logger.warning("%s is not archived: %s", name, error)

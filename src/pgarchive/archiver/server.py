@@ -14,6 +14,7 @@ import threading
 import time
 from pathlib import Path
 
+from pgarchive import allocator
 from pgarchive.archiver.service import Service
 from pgarchive.errors import ArchiveError, Missing
 
@@ -40,12 +41,13 @@ class Server(socketserver.ThreadingUnixStreamServer):
             os.umask(previous)
 
     def watch(self) -> None:
-        """Check the archive periodically in a background thread."""
+        """Check the archive and release freed buffers periodically, in a background thread."""
 
         def check() -> None:
             while True:
                 time.sleep(CHECK_INTERVAL)
                 self.service.check()
+                allocator.trim()
 
         threading.Thread(target=check, daemon=True, name="watch").start()
 

@@ -177,13 +177,17 @@ def described(archive: Archive) -> list[Mapping[str, Any]]:
 
     stored = backups(archive)
     proofs = [proof.read(archive, backup.name) for backup in stored]
-    return [
+    entries = [
         {**describe(backup), "proof": found and found.document} for backup, found in zip(stored, proofs, strict=True)
     ]
+    if stored and not proofs[-1] and (reason := proof.why_not_tested(archive, stored[-1].name)):
+        entries[-1]["notTested"] = reason
+    return list(entries)
 
 
 def describe(backup: Backup) -> Mapping[str, Any]:
     """Describe a backup for JSON output. LSNs use PostgreSQL's format; sizes are in bytes."""
+    from pgarchive import data_size
     from pgarchive.names import format_lsn
 
     return {
@@ -198,6 +202,7 @@ def describe(backup: Backup) -> Mapping[str, Any]:
         "permanent": backup.permanent,
         "serverVersion": backup.server_version,
         "systemIdentifier": str(backup.system_identifier),
+        "dataSize": data_size.recorded(backup) or None,
         "uncompressedSize": backup.uncompressed_size,
         "compressedSize": backup.compressed_size,
     }

@@ -12,8 +12,10 @@ A read has no total timeout while data arrives. An interrupted read resumes at i
 from __future__ import annotations
 
 import contextlib
+import io
 import itertools
 import threading
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -24,6 +26,7 @@ from obstore.exceptions import BaseError
 
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
 from pgarchive.location import Location
+from pgarchive.memory import CONTAINER
 from pgarchive.store import CHUNK, PATIENCE, Listing, StoredObject
 from pgarchive.store.clients import Clients
 from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
@@ -31,10 +34,12 @@ from pgarchive.store.retry import Backoff
 
 PART = 8 << 20
 """Minimum part size of a multipart upload, in bytes."""
+SMALL_PART = 5 << 20
+"""The same while memory is not ample. It is the minimum of S3 and Google Cloud Storage."""
 PARTS = 9_000
 """Maximum number of parts. S3 allows 10,000."""
 AT_ONCE = 2 * PART
-"""Bytes in flight per object, unless a single part is larger."""
+"""Bytes in flight per object, unless a single part is larger. While memory is not ample, it is one part."""
 LARGEST_REQUEST = 64 << 20
 """Maximum bytes buffered for a single-request upload, the only kind that can be conditional."""
 DELETED_AT_ONCE = 1_000
@@ -65,36 +70,31 @@ class RemoteStore:
     def write(self, name: str, content: Iterable[bytes], expected: int = 0) -> None:
         patience, furthest = Backoff(self._patience), 0
         while True:
-            pieces = _Pieces(content)
+            pieces, least = _Pieces(content), PART if CONTAINER.usage().is_ample(AT_ONCE) else SMALL_PART
             try:
-                return self._write(name, pieces.take(PART), pieces, expected)
+                return self._write(name, pieces, expected, least)
             except Transient as error:
                 # A small object has already been retried.
-                if pieces.size < PART or iter(content) is content:
+                if pieces.size < least or iter(content) is content:
                     raise
                 if pieces.size > furthest:
                     furthest = pieces.size
                     patience.renew()
                 patience.wait(error)
 
-    def _write(self, name: str, beginning: bytes, pieces: _Pieces, expected: int = 0) -> None:
-        if len(beginning) < PART:
-            self._put(name, beginning, mode="overwrite")
+    def _write(self, name: str, pieces: _Pieces, expected: int = 0, least: int = PART) -> None:
+        if not pieces.reaches(least):
+            self._put(name, pieces.joined(), mode="overwrite")
             return
         if not self._answered:
             # A stream cannot be repeated in another region.
             self.stat(name)
-        part, began = part_size(expected), datetime.now(UTC)
-        options: dict[str, Any] = {"chunk_size": part, "max_concurrency": max(1, AT_ONCE // part)}
+        part, began = part_size(expected, least), datetime.now(UTC)
+        at_once = AT_ONCE if least == PART else 0
+        options: dict[str, Any] = {"chunk_size": part, "max_concurrency": max(1, at_once // part)}
         try:
             with self._errors(name):
-                obstore.put(
-                    self._clients.parts,
-                    name,
-                    itertools.chain((beginning,), pieces),
-                    attributes=self._attributes,
-                    **options,
-                )
+                obstore.put(self._clients.parts, name, pieces, attributes=self._attributes, **options)
         except ArchiveError as error:
             if pieces.error is not None:
                 raise pieces.error from None
@@ -108,11 +108,14 @@ class RemoteStore:
 
     def create(self, name: str, content: Iterable[bytes]) -> None:
         pieces = _Pieces(content)
-        beginning = pieces.take(LARGEST_REQUEST)
-        if len(beginning) < LARGEST_REQUEST and self._has_conditional_writes():
-            self._put(name, beginning, mode="create")
-        elif self.stat(name) is None:
-            self._write(name, beginning, pieces)
+        if self._has_conditional_writes():
+            beginning = pieces.joined(LARGEST_REQUEST)
+            if len(beginning) < LARGEST_REQUEST:
+                self._put(name, beginning, mode="create")
+                return
+            pieces = _Pieces(itertools.chain([beginning], pieces))
+        if self.stat(name) is None:
+            self._write(name, pieces)
         else:
             raise AlreadyStored(f"{name} is in {self} already")
 
@@ -297,24 +300,33 @@ class _Pieces:
 
     def __init__(self, content: Iterable[bytes]) -> None:
         self._content = iter(content)
+        self._ahead: deque[bytes] = deque()
         self.error: BaseException | None = None
         self.size = 0
 
-    def take(self, size: int) -> bytes:
-        """At least ``size`` bytes, fewer only at the end."""
-        taken, total = [], 0
-        for piece in self._content:
-            taken.append(bytes(piece))
-            total += len(piece)
-            self.size += len(piece)
-            if total >= size:
+    def reaches(self, size: int) -> bool:
+        """Read ahead, and return True if there are at least ``size`` bytes. Iteration frees them piece by piece."""
+        with contextlib.suppress(StopIteration):
+            while self.size < size:
+                self._ahead.append(bytes(self._read()))
+        return self.size >= size
+
+    def joined(self, size: int = PART) -> bytes:
+        """Take at least ``size`` bytes, fewer only at the end. ``bytes.join`` would need twice the memory."""
+        buffer = io.BytesIO()
+        for piece in self:
+            buffer.write(piece)
+            if buffer.tell() >= size:
                 break
-        return b"".join(taken)
+        return buffer.getvalue()
 
     def __iter__(self) -> Iterator[bytes]:
         return self
 
     def __next__(self) -> bytes:
+        return self._ahead.popleft() if self._ahead else self._read()
+
+    def _read(self) -> bytes:
         try:
             piece = next(self._content)
             self.size += len(piece)
@@ -326,9 +338,9 @@ class _Pieces:
             raise
 
 
-def part_size(expected: int) -> int:
+def part_size(expected: int, least: int = PART) -> int:
     """Bytes of each part of an object that may have ``expected`` bytes."""
-    return max(PART, -(-expected // PARTS))
+    return max(least, -(-expected // PARTS))
 
 
 def _stored(found: Any) -> StoredObject:

@@ -12,6 +12,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content, archives_of_deleted
+from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -74,8 +75,8 @@ def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
             _minute(backup["finished"]),
             "increment" if backup["parent"] else "full",
             readable(backup["compressedSize"]),
-            readable(backup["uncompressedSize"]),
-            _proof(backup.get("proof")),
+            shown_data_size(backup, content.backups),
+            "not tested" if backup.get("notTested") else _proof(backup.get("proof")),
             backup["name"],
         ]
         for backup in reversed(content.backups)
@@ -121,6 +122,7 @@ def remarks(backups: Sequence[Mapping[str, Any]]) -> list[str]:
     full = [backup for backup in backups[-1:] if backup.get("noIncrement")]
     return [
         *(f"{backup['name']} failed verification: {backup['proof']['problem']}" for backup in bad),
+        *(f"{backup['name']} was not tested: {backup['notTested']}" for backup in backups if backup.get("notTested")),
         *(
             f"{backup['name']} is a full backup, because an incremental one was not possible: {backup['noIncrement']}"
             for backup in full

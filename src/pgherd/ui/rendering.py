@@ -11,6 +11,7 @@ from markupsafe import Markup
 
 from pgdiagnosis import units
 from pgherd import __version__
+from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words
 from pgherd.history import sentences
@@ -31,6 +32,7 @@ NO_CONDITION = {"status": "", "reason": "", "message": ""}
 TEMPLATES.globals.update(
     sentences=sentences,
     readable=readable,
+    shown_data_size=shown_data_size,
     in_words=in_words,
     span=span,
     units=units,

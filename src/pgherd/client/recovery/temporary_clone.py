@@ -6,13 +6,13 @@ read-only by default, and it does not archive.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.objects import Object, at_path
+from pgherd.client.recovery import sizes
 from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.restore import restore_manifest
 from pgherd.facts.temporary_clone import UNTIL
@@ -74,23 +74,14 @@ def clone_manifest(source: Object, timestamp: datetime, name: str, until: dateti
 
 def restore_cost(content: ArchiveContent, timestamp: datetime) -> RestoreCost | None:
     """Estimate the cost of a restore. None if no backup precedes the target time."""
-    by_name = {backup["name"]: backup for backup in content.backups}
     before = [backup for backup in content.backups if datetime.fromisoformat(backup["finished"]) <= timestamp]
     if not before:
         return None
     newest = max(before, key=lambda backup: datetime.fromisoformat(backup["finished"]))
     proof = newest.get("proof") or {}
     return RestoreCost(
-        stored=sum(backup["compressedSize"] or 0 for backup in _chain(newest, by_name)),
-        data=newest["uncompressedSize"] or 0,
+        stored=sum(backup["compressedSize"] or 0 for backup in sizes.chain(newest, content.backups)),
+        data=sizes.data_size(newest, content.backups),
         replayed=timestamp - datetime.fromisoformat(newest["finished"]),
         seconds=proof.get("seconds") if not proof.get("problem") else None,
     )
-
-
-def _chain(backup: Mapping[str, Any], by_name: Mapping[str, Mapping[str, Any]]) -> Iterator[Mapping[str, Any]]:
-    """The backup and those that it is based on."""
-    current: Mapping[str, Any] | None = backup
-    while current is not None:
-        yield current
-        current = by_name.get(current["parent"] or "")

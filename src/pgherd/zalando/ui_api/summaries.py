@@ -50,7 +50,7 @@ def base_backup(backup: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "name": backup["name"],
         "last_modified": backup["finished"],
-        "expanded_size_bytes": backup["uncompressedSize"],
+        "expanded_size_bytes": backup.get("dataSize") or backup["uncompressedSize"],
         "wal_segment_backup_start": _segment(timeline, start),
         "wal_segment_backup_stop": _segment(timeline, stop),
         "wal_segment_offset_backup_start": f"{start % SEGMENT:08X}",
