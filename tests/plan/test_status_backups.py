@@ -109,7 +109,8 @@ def test_the_result_of_the_last_test_restore() -> None:
     assert told(proved(running, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
     assert "BackupProved" not in told(proved(running))
     assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
-        "False NotProved: the newest base backup failed its restore test; see pgherd backups acid-demo"
+        "False NotProved: the restore test of the newest base backup failed or could not run; "
+        "see pgherd backups acid-demo"
     )
 
 

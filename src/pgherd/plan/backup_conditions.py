@@ -98,7 +98,8 @@ def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[Der
             message = f"the base backup of {archive.backup} was restored and verified"
             return (DerivedCondition(kind, True, Reason.PROVED, message),)
         if not job.status.active:
-            message = f"the newest base backup failed its restore test; see pgherd backups {observed.key.name}"
+            problem = "the restore test of the newest base backup failed or could not run"
+            message = f"{problem}; see pgherd backups {observed.key.name}"
             return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
     return [
         DerivedCondition(kind, known["status"] == "True", Reason(known["reason"]), known["message"])

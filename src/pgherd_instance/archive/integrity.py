@@ -7,11 +7,14 @@ There are three checks, because each one misses something:
 * ``pg_amcheck`` reads every page of every table and B-tree.
 * Each table's rows are counted and compared with the estimate that the last VACUUM or ANALYZE left in the catalog. To
   the other checks, a table with a missing file looks empty.
+
+A check that fails without showing damage raises Inconclusive. The server's log may still show it (``evidence``).
 """
 
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -19,17 +22,31 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from psycopg.sql import SQL, Identifier
+from psycopg.sql import SQL, Identifier, Literal
+
+from pgarchive.memory import CONTAINER, MEBIBYTE
 
 MANIFEST = "backup_manifest"
 _TABLES = """
     SELECT n.nspname, c.relname, c.reltuples::float8,
         pg_relation_size(c.oid) < c.relpages::bigint * current_setting('block_size')::bigint
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-    WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p'
+    WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated
     ORDER BY 1, 2"""
 MAX_OUTPUT = 600
 """Maximum number of characters kept from a tool's error output."""
+JOB = 80 * MEBIBYTE
+"""Memory of one session of ``pg_amcheck``."""
+_OPTIONS = {
+    14: "-c default_transaction_read_only=off -c role=none -c session_replication_role=replica"
+    " -c session_preload_libraries= -c local_preload_libraries= -c idle_session_timeout=0",
+    17: "-c event_triggers=off -c transaction_timeout=0",
+}
+"""Session settings by the first major version that has them. They override ``ALTER DATABASE … SET`` and triggers."""
+_DIFFERENT_FILE = re.compile(
+    r"^.*(?:checksum mismatch|in the manifest|backup manifest|manifest system).*", re.MULTILINE
+)
+_CORRUPT_ROW = re.compile(r'^heap table ".*", block \d+.*\n.*', re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -44,56 +61,94 @@ class Unsound(Exception):
     """The restored data differs from the data that was backed up."""
 
 
+class Inconclusive(Exception):
+    """A check could not be completed."""
+
+
+@dataclass(frozen=True)
+class _Login:
+    socket: str
+    superuser: str
+    major: int = min(_OPTIONS)
+
+    @property
+    def options(self) -> str:
+        own = (options for since, options in _OPTIONS.items() if since <= self.major)
+        return " ".join((os.environ.get("PGOPTIONS", ""), *own))
+
+    def connect(self, database: str) -> psycopg.Connection[tuple[Any, ...]]:
+        # Without an encoding, a SQL_ASCII database would return names as bytes.
+        return psycopg.connect(
+            host=self.socket,
+            user=self.superuser,
+            dbname=database,
+            options=self.options,
+            client_encoding="UTF8",
+            autocommit=True,
+        )
+
+
 def compare_files(data: Path, programs: Path) -> None:
-    """Verify the files before the first start. Raises Unsound."""
+    """Verify the files before the first start. Raises Unsound, Inconclusive."""
     if (data / MANIFEST).exists():
         # The WAL is in the archive, and recovery will read it.
-        _run(programs / "pg_verifybackup", "--no-parse-wal", "--quiet", str(data))
+        _run([str(programs / "pg_verifybackup"), "--no-parse-wal", "--quiet", str(data)], _DIFFERENT_FILE)
 
 
 def examine(programs: Path, socket: str, superuser: str) -> Count:
-    """Read all tables and B-trees of a running server. Raises Unsound."""
-    connection = ("--host", socket, "--username", superuser)
-    jobs = str(min(4, os.cpu_count() or 1))
-    _run(programs / "pg_amcheck", *connection, "--all", "--install-missing", "--heapallindexed", "--jobs", jobs)
+    """Read all tables and B-trees of a restored copy, after rolling back its prepared transactions.
+
+    Raises Unsound, Inconclusive.
+    """
+    jobs = max(1, min(4, os.cpu_count() or 1, CONTAINER.usage().spare // JOB))
     try:
-        databases = _databases(socket, superuser)
-        counts = [rows for database in databases for rows in _tables(socket, superuser, database)]
+        login, databases = _prepare(_Login(socket, superuser))
+        command = [str(programs / "pg_amcheck"), "--host", socket, "--username", superuser, "--jobs", str(jobs)]
+        _run([*command, "--all", "--install-missing", "--heapallindexed"], _CORRUPT_ROW, login.options)
+        counts = [rows for database in databases for rows in _tables(login, database)]
     except psycopg.Error as error:
-        raise Unsound(f"a table cannot be read: {error}") from None
+        raise Inconclusive(f"a table cannot be read: {error}") from None
     return Count(len(counts), sum(counts))
 
 
-def _run(program: Path, *arguments: str) -> None:
-    # pg_amcheck installs its extension, also in a database that is read-only by default, such as an import's target.
-    variables = {**os.environ, "PGOPTIONS": f"{os.environ.get('PGOPTIONS', '')} -c default_transaction_read_only=off"}
-    command = [str(program), *arguments]
+def _run(command: list[str], damage: re.Pattern[str], options: str = "") -> None:
+    """Raise Unsound if the program fails with output that matches ``damage``, and Inconclusive for other failures."""
+    variables = {**os.environ, "PGOPTIONS": options, "LANGUAGE": "en"}
     done = subprocess.run(command, env=variables, check=False, capture_output=True, text=True, errors="replace")
     if done.returncode:
-        complaint = " ".join(f"{done.stdout} {done.stderr}".split())[:MAX_OUTPUT]
-        raise Unsound(f"{program.name}: {complaint or f'status {done.returncode}'}")
+        output = f"{done.stdout}\n{done.stderr}"
+        found = damage.findall(output)
+        complaint = " ".join((" ".join(found) or output).split())[:MAX_OUTPUT] or f"status {done.returncode}"
+        raise (Unsound if found else Inconclusive)(f"{Path(command[0]).name}: {complaint}")
 
 
-def _databases(socket: str, superuser: str) -> list[str]:
-    with _connect(socket, superuser, "template1") as connection:
-        rows = connection.execute("SELECT datname FROM pg_database WHERE datallowconn ORDER BY 1").fetchall()
-    return [str(name) for (name,) in rows]
+def _prepare(first: _Login) -> tuple[_Login, list[str]]:
+    """Return the login for this server's version, and the databases to check.
+
+    An interrupted DROP DATABASE leaves a connection limit of -2. A prepared transaction would hold its locks forever.
+    """
+    # Patroni needs this database, but template1 may be closed or dropped.
+    with first.connect("postgres") as connection:
+        login = _Login(first.socket, first.superuser, connection.info.server_version // 10000)
+        usable = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
+        databases = [str(name) for (name,) in connection.execute(usable)]
+        prepared = connection.execute("SELECT database, gid FROM pg_prepared_xacts").fetchall()
+    for database, name in prepared:
+        if database in databases:
+            with login.connect(database) as connection:
+                connection.execute(SQL("ROLLBACK PREPARED {}").format(Literal(name)))
+    return login, databases
 
 
-def _tables(socket: str, superuser: str, database: str) -> Iterator[int]:
+def _tables(login: _Login, database: str) -> Iterator[int]:
     """Yield the row count of each table. Raises Unsound if a table lacks both pages and half of its rows.
 
     Either alone is normal: VACUUM truncates tables, and rows may have been deleted since they were counted.
     """
-    with _connect(socket, superuser, database) as connection:
+    with login.connect(database) as connection:
         for schema, table, estimate, is_shorter in connection.execute(_TABLES).fetchall():
             row = connection.execute(SQL("SELECT count(*) FROM ONLY {}").format(Identifier(schema, table))).fetchone()
             assert row is not None
             if is_shorter and row[0] < estimate / 2:
                 raise Unsound(f"{database}: {schema}.{table} has {row[0]} rows, and the source counted {estimate:.0f}")
             yield int(row[0])
-
-
-def _connect(socket: str, superuser: str, database: str) -> psycopg.Connection[tuple[Any, ...]]:
-    # Without an encoding, a SQL_ASCII database would return names as bytes.
-    return psycopg.connect(host=socket, user=superuser, dbname=database, client_encoding="UTF8", autocommit=True)

@@ -4,15 +4,18 @@ A CronJob runs this in a pod like a member's, with the archive's variables and a
 cluster, so it also proves that the archive alone is enough to recover the data.
 
 Invariant: the exit status is 0 only if the newest base backup was verified, now or by an earlier run. The result is
-stored next to the backup.
+stored next to the backup. A backup fails only with evidence of damage. After any other fault it is not tested.
 """
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
+import re
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
@@ -20,18 +23,20 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import proof, recovery, restore, target_search
+from pgarchive import data_size, proof, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.backup import NotArchived, await_wal
-from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.backup import await_wal
+from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, Damaged, Missing
 from pgarchive.proof import Proof
-from pgherd_instance.archive.integrity import Count, Unsound, compare_files, examine
+from pgherd_instance.archive import evidence
+from pgherd_instance.archive.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.data.clone import RESTORE_COMMAND
+from pgherd_instance.data.headroom import Headroom, NoHeadroom
 from pgherd_instance.data.replay import recovered
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.extensions import combine
@@ -42,8 +47,12 @@ logger = logging.getLogger(__name__)
 COMMAND = "prove-backup"
 WAL_TIMEOUT = 60.0
 """Seconds to wait for the WAL of a very recent backup to reach the archive."""
-SPACE_FACTOR = 1.2
-"""Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
+PREPARED = 100
+"""Least ``max_prepared_transactions``. The source may have raised its own since the backup."""
+
+
+class NotTested(InstanceError):
+    """The proof could not be completed. This says nothing about the backup."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +68,7 @@ class Source:
 def main(_: Sequence[str]) -> int:
     """Return 0 if the newest base backup is verified.
 
-    :raises InstanceError: there is no backup, it fails the checks, or the archive is unreachable.
+    :raises InstanceError: there is no backup, it fails the checks, or it could not be tested.
     """
     # PID 1 drops signals that have no handler.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
@@ -77,6 +86,10 @@ def main(_: Sequence[str]) -> int:
             return 0
         outcome = prove(environment, source)
         proof.write(source.archive, backup.name, outcome)
+    except NotTested as error:
+        with contextlib.suppress(ArchiveError):
+            proof.write_not_tested(source.archive, backup.name, str(error))
+        raise InstanceError(f"{backup.name} was not tested: {error}") from None
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     if outcome.problem:
@@ -105,18 +118,17 @@ def _newest(environment: Environment) -> Source:
 
 
 def prove(environment: Environment, source: Source) -> Proof:
-    """Restore the newest backup with all later WAL, check the result, and delete it.
-
-    Raises ArchiveError if the store is unreachable, because that says nothing about the backup.
-    """
+    """Restore the newest backup with all later WAL, check the result, and delete it. Raises NotTested."""
     began, problem, count = time.monotonic(), "", Count(0, 0)
     # Not the data directory: a user may run this in a member's pod.
     directory = environment.paths.data.with_name("proof")
     shutil.rmtree(directory, ignore_errors=True)
     try:
         count = _examine(environment, source, directory / "data")
-    except (Unsound, NotArchived, Damaged, Missing, InstanceError) as error:
+    except (Unsound, Damaged, Missing) as error:
         problem = str(error)
+    except (Inconclusive, InstanceError, ArchiveError, OSError, MemoryError) as error:
+        raise NotTested(str(error) or "out of memory") from None
     finally:
         shutil.rmtree(directory, ignore_errors=True)
     return Proof(datetime.now(UTC), round(time.monotonic() - began), problem, count.tables, count.rows)
@@ -132,25 +144,42 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     choice, limit = answer
     if choice.chain[-1].name != newest.name:
         raise Unsound("a backup that it is based on is missing")
-    _require_disk_space(choice, data)
-    programs = environment.paths.bin_dir(source.major)
-    places = {space.oid: _tablespaces(data) / space.oid for space in choice.chain[-1].tablespaces}
-    restore.restore(source.archive, choice.chain, data, restore.Options(places=places, sync=False))
-    compare_files(data, programs)
-    settings = {**recovery.settings(choice, limit, RESTORE_COMMAND), "fsync": "off"}
-    variables = {**patroni_environment(environment, str(programs)), **source.variables}
-    with recovered(data, programs, settings, variables) as socket:
-        return examine(programs, socket, environment.superuser.name)
-
-
-def _tablespaces(data: Path) -> Path:
-    return data.with_name("tablespaces")
-
-
-def _require_disk_space(choice: Choice, data: Path) -> None:
-    """Raise InstanceError if the restore does not fit on the volume."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
-    size = max(backup.catalog_size or backup.uncompressed_size for backup in choice.chain)
-    free = shutil.disk_usage(data).free
-    if free < size * SPACE_FACTOR:
-        raise InstanceError(f"the volume has {free >> 20} MB free, too little for {size >> 20} MB of data")
+    headroom = Headroom(data, has_member=bool(machine.data_version(environment.paths.data)))
+    # If the size is not certain, the restore itself finds out.
+    headroom.require_disk(data_size.of_chain(choice.chain).known)
+    places = {space.oid: data.with_name("tablespaces") / space.oid for space in choice.chain[-1].tablespaces}
+    restore.restore(source.archive, choice.chain, data, replace(headroom.restore_options(), places=places, sync=False))
+    compare_files(data, environment.paths.bin_dir(source.major))
+    return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, RESTORE_COMMAND))
+
+
+def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, target: Mapping[str, str]) -> Count:
+    """Raise Unsound or Damaged if the server fails with evidence of damage."""
+    data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), evidence.Evidence()
+    own = {"fsync": "off", "max_prepared_transactions": str(_prepared_transactions(data, programs))}
+    settings = {**headroom.server_settings(), **evidence.SETTINGS, **own, **target}
+    variables = {**patroni_environment(environment, str(programs)), **source.variables}
+    try:
+        with (
+            headroom.watching(data),
+            evidence.collecting(found) as log,
+            recovered(data, programs, settings, variables, log) as socket,
+        ):
+            return examine(programs, socket, environment.superuser.name)
+    except NoHeadroom:
+        raise
+    except (InstanceError, Inconclusive) as error:
+        if found.damage:
+            raise Unsound(f"PostgreSQL reports damage: {found.damage}") from None
+        if found.unfetched:
+            source.archive.wal.fetch(found.unfetched, data / "unfetched")
+        raise Inconclusive(found.error or str(error)) from None
+
+
+def _prepared_transactions(data: Path, programs: Path) -> int:
+    """Return a ``max_prepared_transactions`` that lets recovery keep those of the source."""
+    command = [str(programs / "pg_controldata"), str(data)]
+    control = subprocess.run(command, env={**os.environ, "LC_ALL": "C"}, capture_output=True, check=False).stdout
+    setting = re.search(rb"max_prepared_xacts setting: +(\d+)", control)
+    return max(PREPARED, int(setting[1]) if setting else 0)

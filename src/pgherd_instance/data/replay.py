@@ -60,25 +60,27 @@ def replay(data: Path, programs: Path, settings: Mapping[str, str], environment:
 
 
 @contextlib.contextmanager
-def recovered(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[str]:
+def recovered(
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+) -> Iterator[str]:
     """Recover ``data`` and run it as a :func:`private_server`.
 
     The WAL comes from an archive, or from a server if ``standby.signal`` exists.
     """
     if not (data / "standby.signal").exists():
         (data / "recovery.signal").touch(mode=0o600)
-    with private_server(data, programs, settings, environment) as directory:
+    with private_server(data, programs, settings, environment, log) as directory:
         yield directory
 
 
 @contextlib.contextmanager
 def private_server(
-    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
 ) -> Iterator[str]:
     """Run PostgreSQL on ``data``, yield its socket directory, and shut it down cleanly.
 
     ``programs`` is PostgreSQL's ``bin`` directory and ``settings`` are its parameters. ``environment`` is passed to the
-    server and its restore command.
+    server and its restore command. They write their messages to the file descriptor ``log``, or to our standard error.
 
     :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
     """
@@ -93,7 +95,7 @@ def private_server(
         options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
         # The server must exit if this program dies, because nothing else would stop it.
-        server = subprocess.Popen(command, env=environment, preexec_fn=bound_to_this())
+        server = subprocess.Popen(command, env=environment, stderr=log, preexec_fn=bound_to_this())
         try:
             _await_recovery(
                 server, [str(programs / "pg_isready"), "--quiet", "--host", directory, "--port", parameters["port"]]

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from google_crc32c import value as crc32c
 
-from pgarchive import environment, recovery, restore, target_search
+from pgarchive import data_size, environment, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
@@ -29,6 +29,7 @@ from pgherd_instance.archive import versions
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data import disk_space, tablespaces
 from pgherd_instance.data.clone import RESTORE_COMMAND
+from pgherd_instance.data.headroom import Headroom, NoHeadroom
 from pgherd_instance.data.replay import replay, reporting_progress
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import connection
@@ -58,18 +59,25 @@ def make(place: Place, target_time: str) -> int:
     variables, archive, (choice, limit) = _find(place, target_time)
     remove(place.new)
     try:
-        restore.restore(archive, choice.chain, place.new, restore.Options())
+        _restore(place, archive, (choice, limit), variables)
+    except NoHeadroom as error:
+        raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
     except ArchiveError as error:
         raise InstanceError(f"the backup cannot be restored: {error}") from None
-    settings = recovery.settings(choice, limit, RESTORE_COMMAND)
-    with reporting_progress(place.new, choice):
-        replay(place.new, connection.programs(), settings, {**os.environ, **variables})
     dynamic = place.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, place.new)
     _assign_identifier(place.new)
     current = int(control(place, place.data)["Latest checkpoint's TimeLineID"])
     return timelines.after(max(current, timelines.newest(archive)))
+
+
+def _restore(place: Place, archive: Archive, answer: tuple[Choice, Target], variables: dict[str, str]) -> None:
+    headroom, (choice, limit) = Headroom(place.data.parent), answer
+    restore.restore(archive, choice.chain, place.new, headroom.restore_options())
+    settings = {**headroom.server_settings(), **recovery.settings(choice, limit, RESTORE_COMMAND)}
+    with headroom.watching(place.new), reporting_progress(place.new, choice):
+        replay(place.new, connection.programs(), settings, {**os.environ, **variables})
 
 
 def begin_timeline(place: Place, entry: Journal) -> str:
@@ -106,14 +114,9 @@ def _find(place: Place, target_time: str) -> tuple[dict[str, str], Archive, tupl
     newest = answer[0].chain[-1]
     if newest.tablespaces or tablespaces.exist(place.data):
         raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
-    size = int(max(newest.catalog_size or newest.uncompressed_size, 1) * SPACE_FACTOR)
-    volume = disk_space.measure(place.data.parent)
-    if not volume.has_space_for(size):
-        raise InstanceError(
-            f"{volume.free >> 20} MiB are free on the volume, but {size + int(2 * volume.reserve) >> 20} are needed "
-            "next to the current data. "
-            "To fix: increase spec.volume.size, or restore into a new cluster"
-        )
+    headroom, volume = Headroom(place.data.parent), disk_space.measure(place.data.parent)
+    headroom.require_disk(int(data_size.of_chain(answer[0].chain).likely(volume.size - volume.free) * SPACE_FACTOR))
+    headroom.server_settings()
     return variables, archive, answer
 
 

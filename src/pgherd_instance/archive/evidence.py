@@ -1,0 +1,81 @@
+"""Finds evidence of damaged data in the log of a proof's server.
+
+Invariant: only such evidence blames a backup. A server also fails without memory, disk space, a library or a locale,
+and a list of those causes would never be complete.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import sys
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+SETTINGS = {"log_line_prefix": "%m [%p] %b %e ", "lc_messages": "C", "log_min_messages": "warning"}
+"""Parameters that give the log the form that is read here."""
+LONGEST = 600
+"""Characters that are kept of a message."""
+DRAIN_TIMEOUT = 10.0
+
+_RECORD = re.compile(r"\[\d+\] (?P<process>[a-z /]+) (?P<state>[0-9A-Z]{5}) (?:ERROR|FATAL|PANIC):  (?P<message>.*)")
+_CORRUPTED = ("XX001", "XX002")
+_FILE_OF_THE_DATA = re.compile(r'"(?:base|global|pg_tblspc)/|^could not access status of transaction')
+_UNFETCHED = re.compile(r'could not restore file "([^"]+)" from archive')
+_NEEDS_A_LIBRARY = re.compile(r"resource manager with ID|could not load library")
+
+
+@dataclass
+class Evidence:
+    """``damage`` is the first message that proves damage. ``error`` is the first of any kind.
+
+    ``unfetched`` names a WAL file that the restore command failed on. The log does not tell whose fault that is.
+    """
+
+    damage: str = ""
+    error: str = ""
+    unfetched: str = ""
+
+    def add(self, line: str) -> None:
+        record = _RECORD.search(line)
+        # Class 57 includes the refusals that pg_isready gets during recovery.
+        if record is None or record["state"].startswith("57"):
+            return
+        message = record["message"].strip()[:LONGEST]
+        self.error = self.error or message
+        if file := _UNFETCHED.match(message):
+            self.unfetched = file[1]
+        elif _is_damage(record["process"], record["state"], message):
+            self.damage = self.damage or message
+
+
+def _is_damage(process: str, state: str, message: str) -> bool:
+    if state in _CORRUPTED or message.startswith("incorrect checksum in control file"):
+        return True
+    if state == "58P01":
+        return bool(_FILE_OF_THE_DATA.search(message))
+    # Recovery reports missing WAL, and WAL that does not fit the data, with these general codes.
+    return process == "startup" and state in ("XX000", "55000") and not _NEEDS_A_LIBRARY.match(message)
+
+
+@contextlib.contextmanager
+def collecting(evidence: Evidence) -> Iterator[int]:
+    """Yield a file descriptor for the server's log. Its lines go to ``evidence`` and to our standard error."""
+    reading, writing = os.pipe()
+
+    def read() -> None:
+        with open(reading, errors="replace") as lines:
+            for line in lines:
+                evidence.add(line)
+                sys.stderr.write(line)
+
+    reader = threading.Thread(target=read, name="server log", daemon=True)
+    reader.start()
+    try:
+        yield writing
+    finally:
+        os.close(writing)
+        # An orphaned restore command may keep the pipe open.
+        reader.join(DRAIN_TIMEOUT)
