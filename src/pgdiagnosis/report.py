@@ -11,6 +11,7 @@ from pgdiagnosis.causes import Cause, Change
 from pgdiagnosis.frames import Frame, State, Work, add, merged
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.plans import Plan
+from pgdiagnosis.rules.memory import MemoryUse
 
 MOST_POINTS = 240
 STATEMENTS_SECONDS = 30
@@ -61,6 +62,7 @@ class Report(Struct, omit_defaults=True):
     incident: Incident | None = None
     statements: tuple[StatementRow, ...] = ()
     state: State = field(default_factory=State)
+    crowding: tuple[MemoryUse, ...] = ()
     series: tuple[Point, ...] = ()
     changes: tuple[Change, ...] = ()
     incidents: tuple[Incident, ...] = ()

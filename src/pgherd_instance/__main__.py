@@ -23,7 +23,7 @@ COMMANDS = {
     "analyze": "pgherd_instance.server.statistics:main",
     "mend-indexes": "pgherd_instance.server.collations:main",
     "basebackup": "pgherd_instance.data.basebackup:main",
-    "base-backup": "pgherd_instance.archive.base_backups:main",
+    "base-backup": "pgherd_instance.archive.backup_start:main",
     "request-backup": "pgherd_instance.archive.archive_status:request_backup",
     "clone-from-archive": "pgherd_instance.data.clone:from_archive",
     "clone-from-primary": "pgherd_instance.data.clone:from_primary",

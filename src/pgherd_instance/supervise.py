@@ -15,8 +15,8 @@ subreaper. So it adopts every orphan, and having no children proves that no proc
   identifier that differs from the DCS (``upgrade``). The container keeps running, so clients never wait for a back-off.
 * If the supervisor is killed, the kernel sends SIGTERM to Patroni.
 
-It runs for the life of every pod, so it is a separate program with few imports (6 MB instead of 24). ``entry`` executes
-it with Patroni's environment.
+It runs for the life of every pod, so it is a separate program that imports only what its children share (``children``).
+``entry`` executes it with Patroni's environment.
 """
 
 from __future__ import annotations
@@ -26,7 +26,6 @@ import ctypes
 import logging
 import os
 import signal
-import subprocess
 import sys
 import time
 from collections.abc import Sequence
@@ -34,8 +33,8 @@ from pathlib import Path
 from typing import Protocol
 
 from pgherd_instance import LOG_FORMAT, signals
-from pgherd_instance.main import reexec, termination_log, volume_lock, watchdog
-from pgherd_instance.main.backup_timer import BackupTimer
+from pgherd_instance.main import children, reexec, termination_log, volume_lock, watchdog
+from pgherd_instance.main.backup_timer import BackupTimer, forget_attempt
 from pgherd_instance.main.helpers import Archiver, Checkpoint, Sampler, UpgradeHelper
 from pgherd_instance.server import postmaster
 from pgherd_instance.signals import STOP, bound_to_this
@@ -63,6 +62,7 @@ def main(arguments: Sequence[str]) -> int:
     """``DATA PATRONI_YML [CERTIFICATE...]``. Return the exit status of the container."""
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     data, patroni_yml, *certificates = map(Path, arguments)
+    children.load_shared()
     return run([sys.executable, "-m", "pgherd_instance.patroni", str(patroni_yml)], data, certificates)
 
 
@@ -81,12 +81,13 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     child = bound_to_this()
     deadline = watchdog.Deadline.create()
     versions = _versions(certificates)
-    environment = {**os.environ, watchdog.VARIABLE: str(deadline.file)}
-    patroni = subprocess.Popen(command, preexec_fn=child, env=environment, pass_fds=[deadline.file])
+    patroni = children.start(command, child, {watchdog.VARIABLE: str(deadline.file)}, deadline.file)
     helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child), Sampler(child))
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
     patroni.returncode = status
     _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)
+    if gently or status == reexec.OTHER_DATA:
+        forget_attempt(data)
     if status == HUNG:
         if given and watchdog.restart_may_be_delayed():
             logger.warning("starting Patroni again in this container, because Kubernetes could delay a new container")
@@ -186,8 +187,8 @@ def _stop_remaining(data: Path, *, gently: bool) -> None:
     if postmaster.stop(data, gently=gently):
         logger.warning("PostgreSQL was still running without Patroni and has been stopped")
     deadline = time.monotonic() + KILL_TIMEOUT
-    while children := postmaster.children(os.getpid()):
-        for pid in children:
+    while remaining := postmaster.children(os.getpid()):
+        for pid in remaining:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         # Only this signal: a request to stop must stay pending for a main program that starts again.
@@ -195,7 +196,7 @@ def _stop_remaining(data: Path, *, gently: bool) -> None:
         _reap(0)
         if time.monotonic() > deadline:
             # A process in uninterruptible sleep cannot be killed. Keep waiting, so that the node notices.
-            logger.error("processes %s do not exit", ", ".join(map(str, children)))
+            logger.error("processes %s do not exit", ", ".join(map(str, remaining)))
             deadline = time.monotonic() + KILL_TIMEOUT
 
 

@@ -80,7 +80,7 @@ def test_the_life_of_a_cluster(pods: Pods, major: int, mode: str) -> None:
     assert primary.sql(*filter(None, OBJECTS.strip().splitlines())) == EXPECTED
     config = wait("the configuration", lambda: primary.patroni("config"), primary)
     assert config["postgresql"]["parameters"]["max_connections"] == 100
-    assert primary.sql("SHOW shared_buffers") == "51MB"
+    assert primary.sql("SHOW shared_buffers") == "32MB"
     assert primary.sql("SHOW wal_sender_timeout") == "20s"
     assert "pending_restart" not in primary.patroni()
     before = schema(primary)

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import signal
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -9,6 +13,7 @@ import psycopg
 import pytest
 
 from pgdiagnosis.causes import Kind
+from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.host import ControlGroup
 from pgherd_instance.sampler.memory_guard import MemoryGuard
 from sampler.plants import ENDLESS_ARRAY, limit_memory
@@ -40,6 +45,29 @@ def test_only_the_largest_session_ends_and_only_at_the_limit(shop: Shop) -> None
     wait(lambda: shop.sql(sessions) == [small])
     cause = shop.frame().causes[0]
     assert (cause.cause, cause.title) == (Kind.OUT_OF_MEMORY, "a statement of reports exceeded the memory limit")
+
+
+def test_a_backup_ends_before_any_session_does(shop: Shop) -> None:
+    shop.group.root.mkdir()
+    (shop.group.root / "memory.max").write_text(f"{LIMIT}\n")
+    (shop.group.root / "memory.stat").write_text(f"anon {int(0.85 * LIMIT)}\nshmem 0\n")
+    changes = shop.recorder.changes
+    guard = MemoryGuard(shop.data, shop.group, lambda: (), changes.append, os.getpid())
+    large = shop.begin("reports", LARGE, until="wait_event = 'PgSleep'")
+    holding = "held = b'x' * 20 * 2**20; print(flush=True); input()"
+    command = [sys.executable, "-c", holding, "pgherd_instance", "base-backup", "--next"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as backup:
+        assert backup.stdout is not None
+        backup.stdout.readline()
+        guard.check()
+        assert not changes
+        (use,) = crowding.read(files.lasting_directory(shop.data))
+        assert use.helpers > 20 * 2**20, "the use is recorded before a kill could end the sampler"
+        (shop.group.root / "memory.stat").write_text(f"anon {int(0.99 * LIMIT)}\nshmem 0\n")
+        guard.check()
+        assert backup.wait(120) == -signal.SIGKILL
+    assert [change.label for change in changes] == ["backup killed"]
+    assert shop.sql(f"SELECT count(*) FROM pg_stat_activity WHERE pid = {large}") == 1
 
 
 @pytest.mark.long

@@ -11,6 +11,7 @@ from pgdiagnosis.causes import Change, Fix
 from pgdiagnosis.frames import Connections, State
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.report import Report, report
+from pgdiagnosis.rules.memory import MemoryUse
 from pgdiagnosis.sessions import Session, tree
 from pgherd.client.views.performance import Performance, Question, with_kills
 from pgherd.facts.key import Key
@@ -68,3 +69,17 @@ def test_a_killed_container_is_the_first_cause_for_three_minutes() -> None:
     assert killed.fixes[-1].code == "pgherd set NAME resources.limits.memory=1024Mi"
     assert with_kills(Report(), pods, 9_960).at == 9_960, "the member needs no samples"
     assert with_kills(Report(), pods, 9_959) == with_kills(Report(), pods, 10_140) == Report()
+
+
+def test_work_mem_is_blamed_only_for_the_memory_of_sessions() -> None:
+    def blamed(*records: MemoryUse, limit: int = 512) -> tuple[str, ...]:
+        sampled = report([quiet()], None, [], 10_000)
+        sampled.crowding, sampled.state.memory_limit = records, limit << 20
+        return with_kills(sampled, pods, 10_000).causes[0].objects
+
+    pods = list(observed([LEADER.but(killed="1970-01-01T02:46:00Z")]).pods)
+    helpers = MemoryUse(9_958, helpers=160 << 20, sessions=40 << 20, shared=50 << 20)
+    sessions = MemoryUse(9_958, helpers=70 << 20, sessions=330 << 20, shared=100 << 20)
+    after_the_restart = MemoryUse(9_990, helpers=70 << 20, sessions=330 << 20, shared=100 << 20)
+    assert blamed(helpers, after_the_restart) == blamed(limit=250) == ("limits.memory",)
+    assert blamed(sessions) == blamed() == ("work_mem", "limits.memory")

@@ -38,6 +38,7 @@ from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgherd_instance.archive import archive_status, continuity, returns
+from pgherd_instance.archive.backup_attempts import Delayed, attempt
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.main.backup_timer import PENDING
 from pgherd_instance.server import connection
@@ -104,19 +105,23 @@ def main(arguments: Sequence[str]) -> int:
         next_check, status = datetime.now(UTC) + GRACE_PERIOD, 1
         data = connection.data()
         request = archive_status.requested(data)
+        waiting = {""}
         try:
             next_check = run(environment.enter(options.environment), now=options.now, request=request)
             status = 0
         except ServerNotReady:
             logger.info("the base backup waits until PostgreSQL accepts connections")
             next_check = datetime.now(UTC) + SOON
+        except Delayed as delay:
+            logger.error("%s", delay)
+            next_check, waiting = delay.retry, {"", request}
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
             if isinstance(error, server.ServerError) and archive_status.awaits_first_attempt(data):
                 # A restart or a promotion may have interrupted the backup.
                 next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
-        if archive_status.requested(data) or (status == 0 and (data.parent / PENDING).exists()):
+        if archive_status.requested(data) not in waiting or (status == 0 and (data.parent / PENDING).exists()):
             # A request that arrived during this backup needs another one.
             next_check = datetime.now(UTC)
         if options.next:
@@ -151,7 +156,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         if not (now or request or _server_accepts_connections()):
             raise ServerNotReady
         try:
-            with archive_status.reporting_progress(connection.data()):
+            with attempt(connection.data(), request, now=now), archive_status.reporting_progress(connection.data()):
                 make(archive, variables, members, full=at_once)
         except NotArchived:
             # The backup is stored. Another one would also have to wait for its WAL.

@@ -10,10 +10,15 @@ from dataclasses import dataclass
 
 from pgherd_instance.config.environment import Environment
 
+HELPERS_MB = 160
+"""Memory of Patroni, our programs during a base backup, the kernel's tables and the programs' code."""
+LEAST_BUFFERS_MB = 16
+
 
 def shared_buffers(memory_mb: int, *, kubernetes: bool) -> str:
-    """Return a fifth of the memory on Kubernetes, and a quarter elsewhere."""
-    return f"{memory_mb // (5 if kubernetes else 4)}MB"
+    """Return a fifth of the memory on Kubernetes, and a quarter elsewhere. Small pods get less, for their helpers."""
+    affordable = max(LEAST_BUFFERS_MB, (memory_mb - HELPERS_MB) // 3)
+    return f"{min(memory_mb // (5 if kubernetes else 4), affordable)}MB"
 
 
 def max_connections(memory_mb: int) -> int:

@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import contextlib
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+
+from pgherd_instance.main import children
 
 VARIABLE = "PGHERD_WAL_ENVIRONMENT"
 """Variable that points to the directory with the archive's variables. Unset without an archive."""
 
 PENDING = "archiver/backup-wanted"
 REQUESTED = "archiver/backup-requested"
+ATTEMPT = "archiver/backup-attempt"
+"""File of :mod:`pgherd_instance.archive.backup_attempts`."""
 RETURNED = "pgherd.returned"
 """File in the data directory with the notes of :mod:`pgherd_instance.archive.returns`."""
 
@@ -27,6 +30,12 @@ def wake() -> None:
     """Schedule a backup check soon, because this server has become the primary."""
     if directory := os.environ.get(VARIABLE):
         _note(Path(directory)).unlink(missing_ok=True)
+
+
+def forget_attempt(data: Path) -> None:
+    """Record that a shutdown ended the running backup, if any. The next one then starts without a delay."""
+    with contextlib.suppress(OSError):
+        (data.parent / ATTEMPT).unlink()
 
 
 def _note(directory: Path) -> Path:
@@ -45,7 +54,7 @@ class BackupTimer:
         self._directory = Path(directory) if directory else None
         self._markers = (data.parent / PENDING, data.parent / REQUESTED, data / RETURNED)
         self._begin = begin
-        self._program: subprocess.Popen[bytes] | None = None
+        self._program: children.Child | None = None
 
     def tick(self) -> None:
         """Start the program if it is due. Call this every few seconds."""
@@ -59,7 +68,7 @@ class BackupTimer:
         with contextlib.suppress(OSError):
             # The retry time, in case the program dies before it writes its own.
             note.write_text(str(int(time.time()) + 60))
-            self._program = subprocess.Popen([*command, "--next", str(note)], preexec_fn=self._begin)
+            self._program = children.start([*command, "--next", str(note)], self._begin)
 
     def _is_due(self, note: Path) -> bool:
         try:

@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from pgherd_instance.main import children
 from pgherd_instance.main.backup_timer import VARIABLE
 from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.upgrade import lock
@@ -35,7 +36,7 @@ class Archiver:
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         self._data, self._begin = data, begin
         self._socket, self._environment = os.environ.get(SOCKET), os.environ.get(VARIABLE)
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: children.Child | None = None
         self._started = -ARCHIVER_RESTART_INTERVAL
 
     def tick(self) -> None:
@@ -48,9 +49,7 @@ class Archiver:
         command = [sys.executable, "-m", "pgarchive", "--environment", self._environment]
         # A failed fork must not stop the supervisor, and PostgreSQL with it.
         with contextlib.suppress(OSError):
-            self._process = subprocess.Popen(
-                [*command, "archiver", str(self._data), self._socket], preexec_fn=self._begin
-            )
+            self._process = children.start([*command, "archiver", str(self._data), self._socket], self._begin)
 
 
 UPGRADE_RESTART_INTERVAL = 5.0
@@ -103,7 +102,7 @@ class Sampler:
 
     def __init__(self, begin: Callable[[], None]) -> None:
         self._begin = begin
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: children.Child | None = None
         self._started = time.monotonic()
 
     def tick(self) -> None:
@@ -114,9 +113,7 @@ class Sampler:
         self._started = time.monotonic()
         # A failed fork must not stop the supervisor, and PostgreSQL with it.
         with contextlib.suppress(OSError):
-            self._process = subprocess.Popen(
-                [sys.executable, "-m", "pgherd_instance", "sampler"], preexec_fn=self._begin
-            )
+            self._process = children.start([sys.executable, "-m", "pgherd_instance", "sampler"], self._begin)
 
 
 CHECKPOINT_LIMIT = 10.0
@@ -132,10 +129,10 @@ class Checkpoint:
 
     def __init__(self, begin: Callable[[], None]) -> None:
         self._deadline = time.monotonic() + CHECKPOINT_LIMIT
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: children.Child | None = None
         # A failed fork must not prevent the shutdown.
         with contextlib.suppress(OSError):
-            self._process = subprocess.Popen([sys.executable, "-m", "pgherd_instance", "checkpoint"], preexec_fn=begin)
+            self._process = children.start([sys.executable, "-m", "pgherd_instance", "checkpoint"], begin)
 
     def is_worth_waiting_for(self) -> bool:
         if self._process is None or self._process.poll() is not None:

@@ -9,18 +9,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-NO_LIMIT = 2**60
-"""Version 1 of cgroups reports a huge number instead of ``max``."""
-_UNRECLAIMABLE = re.compile(r"\n(?:anon|rss|shmem|pagetables) (\d+)")
+from pgarchive.memory import Memory, kernel_file
+
 _CLIENT_TITLE = re.compile(r"postgres: (?:\S+: )?(.+?) \S+ (?:\[local\]|\S+\(\d+\))")
 """The title of a process with a client has the cluster's name, the role, the database and the client's address."""
 
 
 @dataclass(frozen=True)
-class ControlGroup:
+class ControlGroup(Memory):
     """The container's cgroup, of version 1 or 2. ``root`` is None for a pod that has none of its own."""
-
-    root: Path | None
 
     def cpu_limit(self) -> float:
         words = self._read("cpu.max").split() or [self._read(f"cpu/cpu.cfs_{part}_us") for part in ("quota", "period")]
@@ -32,13 +29,11 @@ class ControlGroup:
         return {"periods": figures.get("nr_periods", 0), "throttled": figures.get("nr_throttled", 0)}
 
     def memory_limit(self) -> int:
-        text = self._read("memory.max") or self._read("memory/memory.limit_in_bytes")
-        return int(text) if text.isdecimal() and int(text) < NO_LIMIT else 0
+        return self.limit()
 
     def memory_used(self) -> int:
         """Return the bytes that the kernel cannot reclaim. The page cache is excluded."""
-        text = self._read("memory.stat") or self._read("memory/memory.stat")
-        return sum(map(int, _UNRECLAIMABLE.findall(f"\n{text}")))
+        return sum(self.figures().values())
 
     def memory_kills(self) -> int:
         return self._figures("memory.events", "memory/memory.oom_control").get("oom_kill", 0)
@@ -46,9 +41,6 @@ class ControlGroup:
     def _figures(self, version_2: str, version_1: str) -> dict[str, int]:
         lines = (line.split() for line in (self._read(version_2) or self._read(version_1)).splitlines())
         return {words[0]: int(words[1]) for words in lines if len(words) == 2 and words[1].isdecimal()}
-
-    def _read(self, name: str) -> str:
-        return _kernel_file(f"{self.root}/{name}") if self.root else ""
 
 
 class ProcessorTimes:
@@ -69,20 +61,22 @@ class ProcessorTimes:
 
 
 def _schedstat(pid: int) -> tuple[int, int] | None:
-    words = _kernel_file(f"/proc/{pid}/schedstat").split()
+    words = kernel_file(f"/proc/{pid}/schedstat").split()
     return (int(words[0]), int(words[1])) if words else None
 
 
-def _kernel_file(path: str) -> str:
-    """Read without Python's file objects, which would triple the cost of the many small reads."""
-    try:
-        file = os.open(path, os.O_RDONLY)
-        try:
-            return os.read(file, 8192).decode().strip()
-        finally:
-            os.close(file)
-    except OSError:
-        return ""
+def helpers() -> list[int]:
+    """Return the PIDs of Patroni and of our own programs. They all run the same interpreter as this process."""
+    own, pids = os.readlink("/proc/self/exe"), []
+    for name in filter(str.isdecimal, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            if os.readlink(f"/proc/{name}/exe") == own:
+                pids.append(int(name))
+    return pids
+
+
+def is_backup(pid: int) -> bool:
+    return "\0pgherd_instance\0base-backup\0" in kernel_file(f"/proc/{pid}/cmdline")
 
 
 def private_memory(pid: int) -> int:

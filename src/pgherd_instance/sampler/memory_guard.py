@@ -1,4 +1,4 @@
-"""Terminates the session that is about to exhaust the container's memory.
+"""Ends the base backup, or else the largest session, when the container's memory is about to run out.
 
 If the kernel kills one backend, PostgreSQL disconnects all sessions and runs crash recovery. With cgroups version 2,
 Kubernetes even kills the whole container. So the guard acts just before the kernel does.
@@ -14,14 +14,17 @@ import os
 import signal
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NoReturn
 
+from pgarchive.memory import Usage
 from pgdiagnosis.causes import Change
 from pgdiagnosis.rules import memory
 from pgdiagnosis.sessions import Session
-from pgherd_instance.sampler.host import ControlGroup, client_role, private_memory
+from pgherd_instance.sampler import files
+from pgherd_instance.sampler.crowding import Crowding
+from pgherd_instance.sampler.host import ControlGroup, client_role, is_backup, private_memory
 from pgherd_instance.server import postmaster
 
 logger = logging.getLogger(__name__)
@@ -40,14 +43,21 @@ QUICKEST, QUICK, SLOW = 0.01, 0.1, 1.0
 
 @dataclass
 class MemoryGuard:
-    """``sessions`` returns the active sessions. ``record`` receives each termination."""
+    """``sessions`` returns the active sessions. ``record`` receives each termination.
+
+    ``supervisor`` is the PID of the process that starts base backups.
+    """
 
     data: Path
     group: ControlGroup
     sessions: Callable[[], Sequence[Session]]
     record: Callable[[Change], None]
+    supervisor: int = field(default_factory=os.getppid)
     _used: int | None = None
     _limit: tuple[float, int] = (-SLOW, 0)
+
+    def __post_init__(self) -> None:
+        self._crowding = Crowding(files.lasting_directory(self.data), self.group)
 
     def run(self) -> NoReturn:
         while True:
@@ -62,10 +72,29 @@ class MemoryGuard:
         if not limit:
             return SLOW
         least = QUICKEST if growth > GROWING * limit else QUICK
-        if used >= NEARLY_FULL * limit and used + 2 * growth >= FULL * limit:
-            # A terminated process needs a moment to free its memory, and a search costs CPU.
-            return SLOW if self._terminate_largest(limit) or least == QUICK else least
-        return min(SLOW, max(least, (NEARLY_FULL * limit - used) / FASTEST))
+        if used < NEARLY_FULL * limit:
+            return min(SLOW, max(least, (NEARLY_FULL * limit - used) / FASTEST))
+        is_full = used + 2 * growth >= FULL * limit
+        if (is_full or limit - used < Usage(limit).reserve / 2) and self._kill_backup(limit):
+            # A session may be the cause, and keep growing.
+            return QUICKEST
+        if is_full and self._terminate_largest(limit):
+            # A terminated process needs a moment to free its memory.
+            return SLOW
+        self._crowding.note()
+        # A search costs CPU.
+        return SLOW if is_full and least == QUICK else least
+
+    def _kill_backup(self, limit: int) -> bool:
+        """Kill the backup if its memory makes a difference. It gives up by itself, except during a request."""
+        for pid in filter(is_backup, postmaster.children(self.supervisor)):
+            if (size := private_memory(pid)) >= (1 - FULL) * limit:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+                self.record(memory.backup_killed(time.time(), size))
+                logger.warning("killed the base backup, which used %d MiB: the memory limit is near", size >> 20)
+                return True
+        return False
 
     def _terminate_largest(self, limit: int) -> bool:
         """Search the processes, because a statement can fill the memory between two samples of the sessions."""

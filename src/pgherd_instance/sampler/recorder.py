@@ -20,7 +20,7 @@ from pgdiagnosis.rules.comparison import Comparison
 from pgdiagnosis.rules.statements import suspects
 from pgdiagnosis.sessions import Session, Wait
 from pgdiagnosis.withholding import withhold_texts
-from pgherd_instance.sampler import files, metrics, settings
+from pgherd_instance.sampler import crowding, files, metrics, settings
 from pgherd_instance.sampler.examination import Examiner, Subject
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup, ProcessorTimes
@@ -40,7 +40,7 @@ class Recorder:
     """
 
     def __init__(self, data: Path, login: Mapping[str, str], group: ControlGroup, history: History) -> None:
-        self._group, self._history = group, history
+        self._group, self._history, self._lasting = group, history, files.lasting_directory(data)
         self._server = Connection(data, login)
         self._statements, self._examiner = Statements(self._server), Examiner(self._server, login)
         self._processors = ProcessorTimes()
@@ -97,7 +97,8 @@ class Recorder:
         frame.connects, frame.counters["refused"] = dict(events.connects), events.refused
         if events.killed and (kills := self._group.memory_kills()) > self._kills:
             self._kills = kills
-            frame.changes += [memory.killed(frame.end, self._seen.get(pid, Session(pid))) for pid in events.killed]
+            use = memory.use_before(crowding.read(self._lasting), frame.end)
+            frame.changes += [memory.killed(frame.end, self._seen.get(pid, Session(pid)), use) for pid in events.killed]
 
     def _add_server(self, frame: Frame) -> None:
         server = self._server.read(queries.SERVER, queries.Server)

@@ -15,7 +15,7 @@ import msgspec
 from pgdiagnosis.report import NEAR, Report, nearest, report
 from pgdiagnosis.usual import usual
 from pgherd_instance.errors import InstanceError
-from pgherd_instance.sampler import files
+from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import HOUR, Store
 from pgherd_instance.server import connection
@@ -36,6 +36,7 @@ def main(arguments: Sequence[str]) -> int:
             answer = read(store, now if at == "now" else float(at), float(seconds), now)
         case _:
             raise InstanceError("usage: pgherd-slow now|TIMESTAMP SECONDS, or pgherd-slow incidents")
+    answer.crowding = crowding.read(store.lasting)
     sys.stdout.buffer.write(msgspec.json.encode(answer))
     return 0
 

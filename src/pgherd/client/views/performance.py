@@ -139,7 +139,8 @@ def with_kills(answer: Report, pods: Iterable[Pod], at: float) -> Report:
         sentence = f"Kubernetes reports {member} as OOMKilled. All its sessions were disconnected."
         change = Change(killed.timestamp(), memory.LABEL, f"{member} ran out of memory")
         if 0 <= at - change.at < REPORTED_FOR.total_seconds():
-            causes.insert(0, replace(memory.explained(change.what, sentence, answer.state), change=change))
+            use = memory.use_before(answer.crowding, change.at)
+            causes.insert(0, replace(memory.explained(change.what, sentence, answer.state, use), change=change))
             changes.append(change)
     return replace(answer, at=answer.at or (at if causes else 0), causes=tuple(causes), changes=tuple(changes))
 

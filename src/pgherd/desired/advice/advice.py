@@ -22,6 +22,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     databases.streams,
     databases.pooler,
     pods.resources,
+    pods.memory,
     pods.volumes,
     pods.containers,
     pods.placement,

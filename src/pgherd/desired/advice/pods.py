@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pgdiagnosis.rules.memory import LEAST_LIMIT
 from pgherd.api import quantity
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import refused_pod_annotations
 from pgherd.desired.context import Context
+from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.pods.affinity import readiness_labels_dropped
 from pgherd.desired.pods.pod_security_standard import violations
 from pgherd.desired.pods.resources import postgres_resources
@@ -18,6 +20,8 @@ from pgherd.desired.pods.volumes import pod_volumes
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
 
+BUFFERS_AT_LEAST_LIMIT = 32 * 2**20
+"""The default ``shared_buffers`` that ``LEAST_LIMIT`` includes."""
 OPERATOR_VARIABLES = frozenset(
     {
         "DCS_ENABLE_KUBERNETES_API",
@@ -60,6 +64,22 @@ def resources(ctx: Context) -> Iterator[Notice]:
         if quantity.parse(limit) < quantity.parse(request):
             path = f"spec.resources.limits.{name}"
             yield Notice("ResourceLimits", Fault(path, f"is raised to the request ({request})", "", shown(limit)))
+
+
+def memory(ctx: Context) -> Iterator[Notice]:
+    """Warn of a limit that leaves the helpers too little."""
+    limits = postgres_resources(ctx)[0].get("limits", {})
+    if "memory" not in limits:
+        return
+    parameters = {name.lower(): value for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items()}
+    # Huge pages are not part of the memory limit.
+    has_huge_pages = any(name.startswith("hugepages") for name in limits)
+    buffers = 0 if has_huge_pages else amount("shared_buffers", str(parameters.get("shared_buffers", "")))
+    least = LEAST_LIMIT if buffers is None else int(LEAST_LIMIT - BUFFERS_AT_LEAST_LIMIT + buffers)
+    if quantity.parse(limits["memory"]) < least:
+        problem = "is too small for PostgreSQL, Patroni and a base backup: backups may fail, or the pod may be killed"
+        fix = f"write at least {-(-least // 2**20)}Mi{', or lower shared_buffers' if buffers else ''}"
+        yield Notice("MemoryLimitTooSmall", Fault("spec.resources.limits.memory", problem, fix, limits["memory"]))
 
 
 def volumes(ctx: Context) -> Iterator[Notice]:
