@@ -10,18 +10,22 @@ import asyncio
 import gc
 import logging
 import signal
+import sys
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+from pgherd import lanes
 from pgherd.act.clients import Clients
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.startup import DefinitionWait, log_form
 from pgherd.api.crd import crds
 from pgherd.controllers import registration
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
+from pgherd.controllers.dead_leaders import DeadLeaders
+from pgherd.controllers.forecasts import Forecasts
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
@@ -36,7 +40,7 @@ from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.election import Election, LeaseSettings, lease_name
 from pgherd.kube.events import Recorder
-from pgherd.kube.queue import Queue, work
+from pgherd.kube.queue import Priority, Queue, work
 from pgherd.kube.resources import CHILDREN, LOGIN_REQUESTS, NODES, OPTIONAL, POSTGRESQLS
 from pgherd.observe.children import on_request
 from pgherd.observe.databases import Databases
@@ -57,6 +61,9 @@ WAITING_PER_WORKER = 8
 
 Only ``workers`` passes start at once, but one that waits for a slow server frees its place.
 """
+
+PASS_SLOT = 1.0
+"""Seconds after which a pass frees its place. Clusters whose pods do not answer delay the others by this much."""
 
 LAST_EVENTS = 5.0
 """Seconds that an orderly stop waits for events that are not written yet."""
@@ -90,6 +97,7 @@ async def run(options: Options) -> None:
     for place in (options.listen, options.environment.get("PGHERD_WEBHOOK_LISTEN")):
         if place:
             parse_binding(place)
+    sys.setswitchinterval(lanes.SWITCH_INTERVAL)
     kube = await connect(options.kubeconfig, options.context, budget=Budget(options.qps, options.burst))
     try:
         with _CancelledBySignals():
@@ -181,16 +189,19 @@ def assemble(
 ) -> Controller:
     """Build the controller and its components."""
     keys = Queue[Key]() if queue is None else queue  # an empty one is false
+    reporter = Reporter(clients.kube, recorder)
+    forecasts = Forecasts(lambda key: keys.add(key, Priority.RESYNC))
     return Controller(
         observer=observer,
         clients=clients,
         databases=Databases(access=config.debug.enable_database_access is not False),
-        reporter=Reporter(clients.kube, recorder),
-        historian=Historian(clients.kube, observer.caches, WritePauses(observer.caches)),
+        reporter=reporter,
+        historian=Historian(clients.kube, observer.caches, WritePauses(observer.caches), forecasts),
         queue=keys,
         configuration=lambda: config,
         is_managed=is_managed,
         rollout=Rollout(clients.kube, observer.caches, keys, is_managed),
+        dead_leaders=DeadLeaders(observer.caches, clients.kube, reporter, is_managed),
     )
 
 
@@ -206,6 +217,8 @@ async def _lead(
     gc.freeze()
     try:
         async with asyncio.TaskGroup() as group:
+            group.create_task(controller.dead_leaders.run())
+            group.create_task(lanes.watch())
             group.create_task(recorder.run())
             group.create_task(live.tell(controller.clients.kube, recorder))
             group.create_task(_resync(controller))
@@ -215,7 +228,7 @@ async def _lead(
                 group.create_task(controller.observer.teams.follow(controller.configuration, controller.resync_all))
             workers = live.current.workers
             passes = workers * WAITING_PER_WORKER
-            group.create_task(work(controller.queue, controller.reconcile, passes, at_once=workers))
+            group.create_task(work(controller.queue, controller.reconcile, passes, workers, PASS_SLOT))
     finally:
         with suppress(TimeoutError):
             async with asyncio.timeout(LAST_EVENTS):

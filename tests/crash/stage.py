@@ -258,6 +258,7 @@ class Run:
                     group.create_task(caches.run(kube, controller.on_change, scope, self.timing))
                     await caches.synced()
                     group.create_task(recorder.run())
+                    group.create_task(controller.dead_leaders.run())
                     group.create_task(work(controller.queue, controller.reconcile, 4))
         finally:
             await kube.close()

@@ -6,6 +6,7 @@ import asyncio
 import json
 import subprocess
 import sys
+import threading
 from dataclasses import dataclass, field
 
 import pytest
@@ -18,6 +19,7 @@ from pgherd.kube.election import MAX_REFUSALS, Election, LeaseSettings, own_iden
 from pgherd.kube.fence import Fence
 from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
+from pgherd.lanes import Lane, watch
 
 SHORT = {"duration": 4.0, "renew": 2.5, "retry": 0.2}
 """Only for tests in which the Lease expires."""
@@ -119,6 +121,33 @@ async def test_a_killed_leader_is_replaced_only_after_its_lease_expires(server: 
     # The last renewal was within the renew deadline before the kill. Otherwise it would not have led.
     assert loop.time() - start > SHORT["duration"] - SHORT["renew"]
     await two.stop()
+
+
+async def test_a_leader_whose_event_loop_hangs_loses_its_lease(local: Server, local_kube: Kube) -> None:
+    namespace = await new_namespace(local_kube)
+    hanging = PROCESS.replace("await asyncio.Event().wait()", "sys.stdin.read()")
+    program = (sys.executable, "-c", hanging, str(local.kubeconfig), namespace)
+    one = await asyncio.create_subprocess_exec(*program, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    assert one.stdout is not None
+    assert await asyncio.wait_for(one.stdout.readline(), 60) == b"leads\n"
+    two = candidate(local_kube, namespace, "two")
+    await until(lambda: two.leads)
+    assert one.returncode is None
+    one.kill()
+    await one.wait()
+    await two.stop()
+
+
+async def test_a_leader_whose_computation_hangs_gives_up_its_lease(local_kube: Kube) -> None:
+    namespace, lane, end = await new_namespace(local_kube), Lane("a test", patience=0.2), threading.Event()
+    election = Election(local_kube, LeaseSettings(namespace, identity="one", **PATIENT))
+    job = lane.start(end.wait)
+    with pytest.raises(Fenced, match="a computation for a test has not ended"):
+        await election.run(lambda: watch([lane]))
+    assert not election.fence.holds
+    assert await holder(local_kube, namespace) in ("", None)
+    end.set()
+    await job
 
 
 async def test_only_one_of_many_takes_a_free_lease(kube: Kube) -> None:

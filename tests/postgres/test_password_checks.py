@@ -6,6 +6,7 @@ import asyncio
 import base64
 import hashlib
 import hmac
+import threading
 import time
 
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
@@ -14,6 +15,7 @@ from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
 from pgherd.facts.verifiers import Verifier
+from pgherd.lanes import COSTLY_HASHES
 from pgherd.observe.passwords import PasswordChecks
 
 KEY = Key("default", "acid-demo")
@@ -62,6 +64,29 @@ async def test_the_loop_keeps_running_while_200_passwords_are_checked() -> None:
     begin = time.process_time()
     assert await checks.checked(KEY, catalogs, desired) == work.result()
     assert time.process_time() - begin < taken / 4, "nothing changed, and all of it was computed again"
+
+
+async def test_a_costly_check_does_not_delay_another_cluster() -> None:
+    checks, end = PasswordChecks(), threading.Event()
+    costly = Verifier(f"SCRAM-SHA-256$100000:c2FsdA==${'A' * 43}=:{'A' * 43}=")
+    endless = COSTLY_HASHES.start(end.wait)
+    catalogs = Catalogs(180000, roles={"app": RoleFacts("app", LOGIN, costly)})
+    waiting = asyncio.create_task(checks.checked(Key("default", "other"), catalogs, cluster(app="a")))
+    try:
+        catalogs = Catalogs(180000, roles={"app": RoleFacts("app", LOGIN, verifier("a"))})
+        assert (await checks.checked(KEY, catalogs, cluster(app="a"))).roles["app"].password_fits
+        assert not waiting.done()
+    finally:
+        end.set()
+        await asyncio.gather(endless, waiting)
+
+
+async def test_a_verifier_that_is_too_costly_to_check_is_a_wrong_password() -> None:
+    """Any role can store such a verifier with ALTER ROLE."""
+    absurd = Verifier(f"SCRAM-SHA-256$999999999:c2FsdA==${'A' * 43}=:{'A' * 43}=")
+    catalogs = Catalogs(180000, roles={"app": RoleFacts("app", LOGIN, absurd)})
+    async with asyncio.timeout(60):
+        assert not (await PasswordChecks().checked(KEY, catalogs, cluster(app="a"))).roles["app"].password_fits
 
 
 async def test_a_changed_secret_or_role_is_checked_again() -> None:

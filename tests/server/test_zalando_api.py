@@ -13,7 +13,7 @@ from aiohttp.web_request import BaseRequest
 
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.duration import parse_duration
-from pgherd.controllers.postgresql import CLUSTER
+from pgherd.controllers.current import CLUSTER
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import HIDDEN, redacted
 from pgherd.facts.secret import Secret

@@ -27,6 +27,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.errors import Fenced, NotFound, PgherdError
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, VALIDATING_WEBHOOKS
+from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.server.listener import Binding, listen, parse_binding
 
 logger = logging.getLogger(__name__)
@@ -85,18 +86,18 @@ class Webhook:
     async def handle(self, request: BaseRequest) -> Response:
         """Handle one request. An internal error returns 500, so the failure policy applies."""
         try:
-            review = json.loads(await request.clone(client_max_size=LARGEST).read())
+            body = await request.clone(client_max_size=LARGEST).read()
             today = datetime.now(UTC).date().isoformat()
             policy = Policy(self.configuration(), self.controller_id, today)
-            # In a thread: thousands of users take seconds, and other clusters must not wait for them.
-            content = await asyncio.to_thread(answer, review, policy)
+            with metered(costly=len(body) > 4 * COSTLY_BYTES):  # two versions, each with its managedFields
+                content = await computed(lambda: json.dumps(answer(json.loads(body), policy)).encode())
         except (ValueError, KeyError, TypeError) as error:
             logger.warning("webhook: cannot parse a request: %s", type(error).__name__)
             return Response(status=400, text="expected an AdmissionReview with a request\n")
         except Exception:
             logger.exception("webhook: unexpected failure")
             return Response(status=500, text="unexpected failure; see the operator's log\n")
-        return Response(body=json.dumps(content).encode(), content_type="application/json")
+        return Response(body=content, content_type="application/json")
 
     async def _follow(self, certified: asyncio.Event) -> NoReturn:
         while True:

@@ -1,41 +1,94 @@
-"""Releases the leader lock of a dead primary, as the first action of a pass.
+"""Releases the leader lock of a dead primary (:mod:`pgherd.plan.leadership.dead_leader`).
 
-It reads only the caches, so writes resume within a second of the kubelet's report
-(:mod:`pgherd.plan.leadership.dead_leader`).
+Invariant: the release waits for nothing that a cluster can prolong. It has its own queue, so it does not wait for a
+pass, not even for one of the same cluster. It reads only the caches and one field of the manifest, and its request
+bypasses the rate limit. The patch is conditional, so it is safe while a pass runs.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from collections.abc import Callable
-from functools import partial
+from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
-from pgherd.act.clients import Clients, Target
-from pgherd.act.executor import act
-from pgherd.api.manifest.postgresql import Postgresql
+import msgspec
+
+from pgherd.controllers.current import CLUSTER
+from pgherd.controllers.report import Reporter
+from pgherd.errors import Fenced, NotFound, PgherdError
 from pgherd.facts.draining_nodes import shut_down
+from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.caches import Caches
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, Resource
-from pgherd.observe.manifest import read_manifest
+from pgherd.kube.client import Kube
+from pgherd.kube.queue import Queue, work
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRESQLS, Resource, resource_of
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
-from pgherd.plan.plan import Plan, Section
-from pgherd.plan.steps import Step
+from pgherd.plan.steps import PatchObject
+
+logger = logging.getLogger(__name__)
+
+KINDS: tuple[Resource[Any], ...] = (PODS, CONFIG_MAPS, ENDPOINTS)
+INPUTS = (*KINDS, NODES, POSTGRESQLS)
+"""The kinds whose changes can allow a release."""
+WORKERS = 8
+"""Releases in flight. A lost node takes many primaries with it."""
 
 
-async def free_lock(
-    caches: Caches, clients: Clients, resource: PostgresqlResource, announce: Callable[[Observed, Step], None]
-) -> None:
-    """Release the lock if its holder is dead. A failed patch is harmless: the lock has changed since."""
-    kinds: tuple[Resource[Any], ...] = (PODS, CONFIG_MAPS, ENDPOINTS)
-    key = resource.key
-    children = {kind.kind: {view.metadata.name: view for view in caches.children(kind, key)} for kind in kinds}
-    observed = Observed(key, resource, None, children)
-    nodes = shut_down(caches.nodes())
+class _Spec(msgspec.Struct, rename="camel"):
+    fast_failover: Any = None
+
+
+@dataclass(frozen=True)
+class DeadLeaders:
+    """Checks each cluster that is added to ``queue``."""
+
+    caches: Caches
+    kube: Kube
+    reporter: Reporter
+    is_managed: Callable[[PostgresqlResource], bool]
+    queue: Queue[Key] = field(default_factory=Queue)
+
+    async def run(self) -> None:
+        """Work until cancelled. Raises Fenced."""
+        await work(self.queue, self._check, WORKERS)
+
+    async def _check(self, key: Key) -> None:
+        CLUSTER.set(key)
+        resource = self.caches.get(POSTGRESQLS, *key)
+        try:
+            if resource is not None and self.is_managed(resource):
+                await self._release(resource)
+        except Fenced:
+            raise
+        except PgherdError as error:
+            seconds = self.queue.retry(key, at_least=getattr(error, "retry_after", None) or 0.0)
+            logger.info("%s: %s; next try in %.1f s", key, error, seconds)
+        else:
+            self.queue.forget(key)
+        await asyncio.sleep(0)  # a check without a release awaits nothing, and thousands may be queued
+
+    async def _release(self, resource: PostgresqlResource) -> None:
+        key = resource.key
+        children = {kind.kind: {view.metadata.name: view for view in self.caches.children(kind, key)} for kind in KINDS}
+        observed = Observed(key, resource, None, children)
+        for step in _steps(observed, resource, self.caches):
+            self.reporter.announce(observed, step)
+            with suppress(NotFound):
+                lock = resource_of(step.kind).at(step.namespace, step.name)
+                await self.kube.patch(lock, step.patch, version=step.resource_version, urgent=True)
+
+
+def _steps(observed: Observed, resource: PostgresqlResource, caches: Caches) -> list[PatchObject]:
+    nodes = shut_down(filter(None, (caches.node(pod.spec.node_name) for pod in observed.pods)))
     if not any(plan_dead_leader(observed, nodes, fast=True)):
-        return
-    manifest = read_manifest(resource)
-    fast = isinstance(manifest, Postgresql) and bool(manifest.spec.fast_failover)
-    section = Section("dead leader", tuple(plan_dead_leader(observed, nodes, fast=fast)))
-    await act(Plan(key, (section,)), clients, Target(), partial(announce, observed))
+        return []
+    try:
+        fast = msgspec.json.decode(resource.spec, type=_Spec).fast_failover is True
+    except msgspec.ValidationError:
+        fast = False
+    return list(plan_dead_leader(observed, nodes, fast=fast))

@@ -15,26 +15,27 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pgherd import __version__
-from pgherd.act.outcome import Outcome
+from pgherd.act.outcome import Failure, Outcome
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.controllers.forecasts import Forecasts
 from pgherd.controllers.report import is_transient
 from pgherd.controllers.write_pauses import WritePauses
-from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, ManifestError, NotFound, PgherdError
+from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, NotFound, PgherdError
 from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.forecast.forecast import forecast
 from pgherd.history import causes, recording
 from pgherd.history.causes import News
 from pgherd.history.failovers import note_failovers, read_changes, timelines
-from pgherd.history.ledger import Ledger, Origin
+from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.pages import history_of, load, manifest_of, store
 from pgherd.history.recording import Times
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
-from pgherd.plan.steps import Impact
+from pgherd.lanes import computed
+from pgherd.plan.plan import Plan
 from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
@@ -64,6 +65,7 @@ class Historian:
     kube: Kube
     caches: Caches
     pauses: WritePauses
+    forecasts: Forecasts = field(default_factory=Forecasts)
     leading_since: datetime = field(default_factory=lambda: datetime.now(UTC))
     _records: dict[Key, Ledger] = field(default_factory=dict, repr=False)
     _unwritten: dict[Key, PgherdError] = field(default_factory=dict, repr=False)
@@ -84,13 +86,11 @@ class Historian:
         self._configured[observed.key] = config
         unwritten = observed.key in self._unwritten
         quiet = not planned.plan.effects and self._at_rest.get(observed.key) == state
-        if planned.context is None or (quiet and not unwritten):
+        if planned.context is None or (quiet and not unwritten and not self.forecasts.is_ready(observed.key)):
             return
         times = Times(datetime.now(UTC), self.leading_since)
-        previous = self._record(observed.key)
-        if observed.key not in self._records:
-            previous = recording.rested(previous, resource.reconciled_since(), times)
-        record = note_failovers(previous, read_changes(state.timelines), times.now) if state.timelines else previous
+        previous, record = await computed(self._caught_up, resource, state.timelines, times)
+        record = self.forecasts.added(observed.key, record)
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
             record = await self._undertake(planned, config, record, first=first)
@@ -109,10 +109,8 @@ class Historian:
         failures = [failure for failures in outcome.failed.values() for failure in failures]
         if resource is None or is_deleting(planned.observed) or not failures:
             return
-        previous = self._record(key)
-        record = recording.fail(
-            previous, {recording.identity(failure.step): str(failure.error) for failure in failures}
-        )
+        previous = await computed(self._record, key)
+        record = await computed(_with_failures, previous, failures)
         if record == previous:
             return
         if all(is_transient(failure.error) for failure in failures):
@@ -131,6 +129,14 @@ class Historian:
         self._at_rest.pop(key, None)
         self._configured.pop(key, None)
         self.pauses.forget(key)
+        self.forecasts.forget(key)
+
+    def _caught_up(self, resource: PostgresqlResource, timelines: str, times: Times) -> tuple[Ledger, Ledger]:
+        """Return the history without and with the failovers since the last pass."""
+        previous = self._record(resource.key)
+        if resource.key not in self._records:
+            previous = recording.rested(previous, resource.reconciled_since(), times)
+        return previous, note_failovers(previous, read_changes(timelines), times.now) if timelines else previous
 
     def _record(self, key: Key) -> Ledger:
         if (record := self._records.get(key)) is not None:
@@ -147,10 +153,10 @@ class Historian:
         news = News(self._settings_of(config), first)
         if causes.is_changed(record, resource):
             news = replace(news, writer=await self._writer(resource))
-        reasons = causes.causes_of(record, resource, planned.plan, news)
-        begun = recording.begin(causes.handled(record, resource, news.settings), planned.plan, reasons, times)
+        reasons, begun = await computed(_begun, record, resource, planned.plan, news, times)
         if begun.number > record.number and {cause.origin for cause in reasons} & FORECAST_ORIGINS:
-            return recording.add_forecast(begun, _forecast_impact(planned.observed, config, times.now))
+            await self.forecasts.start(begun.entries[-1].number, planned.observed, config, times.now)
+            return self.forecasts.added(resource.key, begun)
         return begun
 
     def _settings_of(self, config: OperatorConfiguration) -> Mapping[str, Any]:
@@ -172,7 +178,7 @@ class Historian:
         self._records[key] = record
         if time.monotonic() < self._silent_until:
             return
-        stored = store(record, config.logging_rest_api.cluster_history_entries)
+        stored = await computed(store, record, config.logging_rest_api.cluster_history_entries)
         manifest = manifest_of(resource, self.caches.label, stored)
         try:
             await self._put(resource, manifest)
@@ -228,22 +234,25 @@ def _timelines(observed: Observed) -> str:
     return ""
 
 
-def _forecast_impact(observed: Observed, config: OperatorConfiguration, now: datetime) -> Sequence[str]:
-    """Forecast the steps of the whole change that have client impact."""
-    try:
-        ahead = forecast(observed, config, now)
-    except ManifestError:
-        return ()
-    quiet = (Impact.NONE, Impact.RELOAD)
-    return [item.step.describe() for item in ahead.steps if item.step.impact not in quiet]
+def _begun(
+    record: Ledger, resource: PostgresqlResource, plan: Plan, news: News, times: Times
+) -> tuple[tuple[Cause, ...], Ledger]:
+    reasons = causes.causes_of(record, resource, plan, news)
+    return reasons, recording.begin(causes.handled(record, resource, news.settings), plan, reasons, times)
+
+
+def _with_failures(record: Ledger, failures: Sequence[Failure]) -> Ledger:
+    return recording.fail(record, {recording.identity(failure.step): str(failure.error) for failure in failures})
 
 
 def _is_worth_writing(previous: Ledger, record: Ledger) -> bool:
-    """True for new steps and causes. The end of steps without client impact can wait for the next change."""
+    """True for new steps, causes and forecasts. The end of steps without client impact can wait for the next change."""
     if record == previous:
         return False
     before, after = previous.entries[-1:], record.entries[-1:]
     if record.number != previous.number or not before:
+        return True
+    if [entry.forecast for entry in record.entries] != [entry.forecast for entry in previous.entries]:
         return True
     going_on = {step.identity: step for step in before[0].steps if not step.ended}
     begun = any(step.identity not in going_on for step in after[0].steps if not step.ended)

@@ -1,7 +1,8 @@
 """The reconciliation loop: observe one cluster, plan, act.
 
 Invariants: a pass works from state, never from an event. It never sleeps. It runs at most one step with client impact.
-A failure affects only that cluster's conditions, events and backoff.
+A failure affects only that cluster's conditions, events and backoff. Computing happens outside the event loop
+(:mod:`pgherd.lanes`).
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable
-from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -18,8 +18,8 @@ from pgherd.act.clients import Clients
 from pgherd.act.executor import act
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.controllers.counters import PassCounters, PassResult
-from pgherd.controllers.dead_leaders import free_lock
-from pgherd.controllers.events import event_of
+from pgherd.controllers.current import CLUSTER
+from pgherd.controllers.dead_leaders import INPUTS, DeadLeaders
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.lost_definition import HELD, deleted_with_crd
 from pgherd.controllers.report import Reporter
@@ -30,17 +30,16 @@ from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.key import Key
-from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRES_OPERATIONS, POSTGRESQLS
 from pgherd.kube.store import Change
+from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.observe.databases import Databases
 from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
 from pgherd.observe.parameter_trial import ParameterTrials
 from pgherd.plan.plan import Plan, Section
-from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 
 logger = logging.getLogger(__name__)
@@ -49,8 +48,6 @@ GATHER = 1.0
 """Seconds between the rolling update flag on one pod and the pass that acts on it. People flag several pods one after
 another; a pass in between would hand the leadership to a member that is flagged next."""
 HEARD_BY_PATRONI = (PODS, CONFIG_MAPS, ENDPOINTS)
-CLUSTER: ContextVar[Key | None] = ContextVar("cluster", default=None)
-"""The cluster that the current task reconciles, used to attribute log lines."""
 
 
 @dataclass(frozen=True)
@@ -66,11 +63,14 @@ class Controller:
     configuration: Callable[[], OperatorConfiguration]
     is_managed: Callable[[PostgresqlResource], bool]
     rollout: Rollout
+    dead_leaders: DeadLeaders
     deleted: dict[Key, PostgresqlResource] = field(default_factory=dict)
     """Resources whose deletion was observed. Only these are torn down; an unobserved deletion removes nothing."""
     recheck: set[Key] = field(default_factory=set)
     """Clusters whose pods or Patroni's objects changed since the last pass. Patroni learns of such a change by a watch
     of its own, so its answer may be older than the event that woke us. Such a cluster gets a second pass."""
+    costly: set[Key] = field(default_factory=set)
+    """Clusters whose last pass took much CPU time."""
     counters: PassCounters = field(default_factory=PassCounters)
     unfinished: Unfinished = field(default_factory=Unfinished)
     trials: ParameterTrials = field(default_factory=ParameterTrials)
@@ -89,6 +89,8 @@ class Controller:
         if change.resource in HEARD_BY_PATRONI and not change.initial:
             self.recheck.update(touched)
         for key in touched:
+            if change.resource in INPUTS:
+                self.dead_leaders.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
             if _asks_for_a_new_pod(change):
                 self.queue.add_after(key, GATHER, Priority.CHANGE)
             else:
@@ -105,7 +107,7 @@ class Controller:
         started = time.monotonic()
         CLUSTER.set(key)
         try:
-            result = await self._pass(key)
+            result = await self._metered_pass(key)
         except Fenced:
             raise
         except PgherdError as error:
@@ -123,6 +125,18 @@ class Controller:
         if result is not None:
             self.counters.passed(result, time.monotonic() - started)
 
+    async def _metered_pass(self, key: Key) -> PassResult | None:
+        resource = self.observer.caches.get(POSTGRESQLS, *key)
+        is_large = resource is not None and len(resource.spec) > COSTLY_BYTES
+        with metered(costly=is_large or key in self.costly) as meter:
+            try:
+                return await self._pass(key)
+            finally:
+                if meter.measured and resource is not None:
+                    self.costly.add(key)
+                else:
+                    self.costly.discard(key)
+
     async def _pass(self, key: Key) -> PassResult | None:
         """Observe, plan and act. Returns None if the pass was skipped."""
         heard = key in self.recheck
@@ -136,17 +150,16 @@ class Controller:
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
-        if resource is not None:
-            await free_lock(self.observer.caches, self.clients, resource, self._announce)
-            if self._has_new_operation(key):
-                target = await self._newest(resource)
+        if resource is not None and self._has_new_operation(key):
+            target = await self._newest(resource)
         config = self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
         if not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
             return None
         await self.historian.begin(planned, config)
-        outcome = await act(planned.plan, self.clients, planned.target, partial(self._announce, planned.observed))
+        announce = partial(self.reporter.announce, planned.observed)
+        outcome = await act(planned.plan, self.clients, planned.target, announce)
         await self.historian.end(planned, outcome, config)
         self.counters.observe(planned.observed)
         result = self.counters.note(planned.plan, outcome)
@@ -188,7 +201,7 @@ class Controller:
         now = datetime.now(UTC)
         observed = await self.observer.observe(resource.key, resource, config)
         if gone or is_deleting(observed):
-            planned = plan_tear_down(observed, config, now, gone=gone)
+            planned = await computed(plan_tear_down, observed, config, now, gone=gone)
             if not gone and any(planned.plan.steps) and await deleted_with_crd(self.clients.kube, resource):
                 return replace(planned, plan=Plan(resource.key, (Section("deletion", blocked=(HELD,)),)))
             return planned
@@ -216,11 +229,6 @@ class Controller:
             return resource  # its deletion is on the way
         self.observer.caches.absorb(POSTGRESQLS, newest)
         return newest
-
-    def _announce(self, observed: Observed, step: Step) -> None:
-        logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
-        if (message := event_of(step)) is not None:
-            self.reporter.tell(observed, message)
 
     def _settle(self, planned: PlannedPass, *, gone: bool) -> None:
         """Record that a teardown is complete, or that roles and databases are in the desired state.

@@ -7,21 +7,25 @@ status is worse than one that is a few seconds late.
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from itertools import islice
 
 from pgherd.act.outcome import Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus, Reason
-from pgherd.controllers.events import EventMessage, failure_reason
+from pgherd.controllers.events import EventMessage, event_of, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.shared_objects import ObjectReference
 from pgherd.kube.client import Kube
-from pgherd.kube.events import Recorder
+from pgherd.kube.events import BURST, Recorder
 from pgherd.kube.resources import POSTGRESQLS
+from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
 from pgherd.plan.status import Status, derive_status, same
+from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
@@ -59,58 +63,24 @@ class Reporter:
             )
             self.recorder.record(about, message.type, message.reason, message.message)
 
+    def announce(self, observed: Observed, step: Step) -> None:
+        """Log the start of a step, and record its event if it has one."""
+        logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
+        if (message := event_of(step)) is not None:
+            self.tell(observed, message)
+
     async def report(self, planned: PlannedPass, outcome: Outcome, failures_before: int) -> PostgresqlResource | None:
         """Write the status if it says something new, with the events that belong to the change.
 
         Returns the resource as it was written, None when nothing was.
         """
-        observed = planned.observed
-        resource = observed.resource
+        resource = planned.observed.resource
         if resource is None:
             return None
-        failures = [
-            str(failure)
-            for failures in outcome.failed.values()
-            for failure in failures
-            if failures_before >= PATIENCE or not is_transient(failure.error)
-        ]
-        if failures:
-            failures += outcome.waiting
-        if is_deleting(observed) and not planned.plan.blocked and not failures:
-            return None  # it will be gone in a moment
-        previous = read_status(resource)
-        status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
-        if same(previous, status):
-            return None
-        self._record_change(observed, previous, status)
-        for blocked in planned.plan.blocked:
-            if blocked.alarm and str(blocked) not in _message(previous, "Progressing"):
-                self.tell(
-                    observed, EventMessage(failure_reason(status["PostgresClusterStatus"]), str(blocked), "Warning")
-                )
-        for advice in planned.advice:
-            if advice.message not in _message(previous, "ConfigurationValid"):
-                self.tell(observed, EventMessage(advice.reason, advice.message, "Warning"))
-        return await self._write(resource, status)
-
-    def _record_change(self, observed: Observed, previous: Status, status: Status) -> None:
-        before, after = previous.get("PostgresClusterStatus", ""), status["PostgresClusterStatus"]
-        if after == ClusterStatus.CREATING and not before:
-            self.tell(observed, EventMessage("Create", "the cluster is being created"))
-        if after in (*FAILED, ClusterStatus.INVALID):
-            faults = [
-                condition["message"]
-                for condition in status["conditions"]
-                if condition["message"] and _is_bad(condition)
-            ]
-            reason = "Delete" if is_deleting(observed) else failure_reason(after)
-            self.tell(observed, EventMessage(reason, "; ".join(faults), "Warning"))
-
-        for condition in status["conditions"]:
-            is_alarm = condition["type"] in _ALARMS and condition["status"] == "False"
-            is_alarm = is_alarm and condition["reason"] != Reason.SINGLE_MEMBER
-            if is_alarm and condition["message"] != _message(previous, condition["type"]):
-                self.tell(observed, EventMessage(condition["reason"], condition["message"], "Warning"))
+        status, events = await computed(_news, planned, resource, outcome, failures_before)
+        for event in events:
+            self.tell(planned.observed, event)
+        return await self._write(resource, status) if status is not None else None
 
     async def _write(self, resource: PostgresqlResource, status: Status) -> PostgresqlResource | None:
         ref = POSTGRESQLS.at(resource.metadata.namespace, resource.metadata.name)
@@ -119,6 +89,50 @@ class Reporter:
         except NotFound:
             logger.debug("%s: gone before its status could be written", ref)
             return None
+
+
+def _news(
+    planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, failures_before: int
+) -> tuple[Status | None, list[EventMessage]]:
+    """Return the status if it has changed, and as many of its events as the recorder would accept."""
+    failures = [
+        str(failure)
+        for failures in outcome.failed.values()
+        for failure in failures
+        if failures_before >= PATIENCE or not is_transient(failure.error)
+    ]
+    if failures:
+        failures += outcome.waiting
+    if is_deleting(planned.observed) and not planned.plan.blocked and not failures:
+        return None, []  # it will be gone in a moment
+    previous = read_status(resource)
+    status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+    if same(previous, status):
+        return None, []
+    return status, list(islice(_events(planned, previous, status), BURST))
+
+
+def _events(planned: PlannedPass, previous: Status, status: Status) -> Iterator[EventMessage]:
+    before, after = previous.get("PostgresClusterStatus", ""), status["PostgresClusterStatus"]
+    if after == ClusterStatus.CREATING and not before:
+        yield EventMessage("Create", "the cluster is being created")
+    if after in (*FAILED, ClusterStatus.INVALID):
+        faults = [
+            condition["message"] for condition in status["conditions"] if condition["message"] and _is_bad(condition)
+        ]
+        reason = "Delete" if is_deleting(planned.observed) else failure_reason(after)
+        yield EventMessage(reason, "; ".join(faults), "Warning")
+    for condition in status["conditions"]:
+        is_alarm = condition["type"] in _ALARMS and condition["status"] == "False"
+        is_alarm = is_alarm and condition["reason"] != Reason.SINGLE_MEMBER
+        if is_alarm and condition["message"] != _message(previous, condition["type"]):
+            yield EventMessage(condition["reason"], condition["message"], "Warning")
+    for blocked in planned.plan.blocked:
+        if blocked.alarm and str(blocked) not in _message(previous, "Progressing"):
+            yield EventMessage(failure_reason(after), str(blocked), "Warning")
+    for advice in planned.advice:
+        if advice.message not in _message(previous, "ConfigurationValid"):
+            yield EventMessage(advice.reason, advice.message, "Warning")
 
 
 def _message(status: Status, kind: str) -> str:

@@ -22,6 +22,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
+from pgherd.lanes import computed
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.steps import Wait
 from pgherd.planning.passes import PlannedPass, is_deleting
@@ -55,7 +56,7 @@ class Rollout:
         if observed.rollout_wait_reason:
             self._waiting[observed.key] = None
             return True
-        needed = bool(limit) and not _goes_at_once(resource) and needs_rollout_slot(planned.plan)
+        needed = bool(limit) and not _goes_at_once(resource) and await computed(needs_rollout_slot, planned.plan)
         if needed and self._slots().before(observed.key, limit):
             return False
         if observed.key in self._waiting:

@@ -20,6 +20,9 @@ from pgherd.facts.secret import Secret
 SCRAM = "scram-sha-256"
 MD5 = "md5"
 
+MOST_ITERATIONS = 20_000_000
+"""The most SCRAM iterations that the operator computes for one password. They take about ten seconds of CPU."""
+
 _SCRAM_TEXT = re.compile(r"SCRAM-SHA-256\$(\d{1,9}):([A-Za-z0-9+/=]+)\$([A-Za-z0-9+/=]{44}):([A-Za-z0-9+/=]{44})")
 _MD5_TEXT = re.compile(r"md5[0-9a-f]{32}")
 
@@ -67,6 +70,12 @@ class Verifier:
         """``scram-sha-256``, ``md5``, or ``""`` for anything else."""
         return method_of(self._text.reveal())
 
+    @property
+    def iterations(self) -> int:
+        """The cost of :meth:`matches`; 0 for any other method than SCRAM."""
+        scram = _SCRAM_TEXT.fullmatch(self._text.reveal())
+        return int(scram[1]) if scram else 0
+
     def matches(self, role: str, password: Secret) -> bool:
         """True if ``role`` logs in with ``password``, which may itself be a verifier (then the texts must be equal)."""
         stored, text = self._text.reveal(), password.reveal()
@@ -102,11 +111,16 @@ def _md5(role: str, password: str) -> str:
     return f"md5{hashlib.md5(password.encode() + role.encode(), usedforsecurity=False).hexdigest()}"
 
 
-def _scram_keys(password: str, salt: bytes, iterations: int) -> tuple[bytes, bytes]:
-    """StoredKey and ServerKey (RFC 5802). The hashing releases the interpreter's lock."""
+def login_keys(password: str, salt: bytes, iterations: int) -> tuple[bytes, bytes]:
+    """ClientKey and ServerKey (RFC 5802). The hashing releases the interpreter's lock."""
     salted = hashlib.pbkdf2_hmac("sha256", saslprep(password), salt, iterations)
-    client_key = hmac.digest(salted, b"Client Key", "sha256")
-    return hashlib.sha256(client_key).digest(), hmac.digest(salted, b"Server Key", "sha256")
+    return hmac.digest(salted, b"Client Key", "sha256"), hmac.digest(salted, b"Server Key", "sha256")
+
+
+def _scram_keys(password: str, salt: bytes, iterations: int) -> tuple[bytes, bytes]:
+    """StoredKey and ServerKey."""
+    client_key, server_key = login_keys(password, salt, iterations)
+    return hashlib.sha256(client_key).digest(), server_key
 
 
 def _decoded(text: str) -> bytes | None:

@@ -91,7 +91,8 @@ class RecordedStep(msgspec.Struct, frozen=True, omit_defaults=True):
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     """One change from its cause to its end.
 
-    ``forecast`` lists the predicted steps that disturb clients, and is None if the change was not requested.
+    ``forecast`` lists the predicted steps that disturb clients, and is None if the change was not requested or
+    could not be forecast.
     ``waiting`` lists the changes that were still held back at the end.
     """
 

@@ -94,9 +94,14 @@ def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], times: Time
     )
 
 
-def add_forecast(ledger: Ledger, forecast: Iterable[str]) -> Ledger:
-    """Attach the predicted disturbing steps to the entry that has just started."""
-    return _replace_last(ledger, msgspec.structs.replace(ledger.entries[-1], forecast=tuple(forecast)))
+def add_forecast(ledger: Ledger, forecast: Iterable[str], number: int | None = None) -> Ledger:
+    """Attach the predicted disturbing steps to the entry of that number, by default the last one."""
+    number = ledger.entries[-1].number if number is None else number
+    entries = tuple(
+        msgspec.structs.replace(entry, forecast=tuple(forecast)) if entry.number == number else entry
+        for entry in ledger.entries
+    )
+    return msgspec.structs.replace(ledger, entries=entries)
 
 
 def rest(ledger: Ledger, waiting: Iterable[str], times: Times) -> Ledger:

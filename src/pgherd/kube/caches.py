@@ -109,6 +109,10 @@ class Caches:
         """Return all nodes, or none if nodes are not watched."""
         return self.store(NODES) if NODES.kind in self._stores and NODES.kind not in self.refusals() else ()
 
+    def node(self, name: str) -> Node | None:
+        """Return one of :meth:`nodes`."""
+        return self.get(NODES, "", name) if self.nodes() else None
+
     def postgres_teams(self) -> tuple[PostgresTeam, ...] | str:
         """Return all ``PostgresTeam`` objects (none if the CRD is missing), or the reason why they are unknown."""
         if POSTGRES_TEAMS.kind not in self._stores:

@@ -224,14 +224,15 @@ class Queue(Generic[K]):
 
 
 class _Slot:
-    """An acquired concurrency slot, released on exit or after :data:`SLOT_SECONDS`."""
+    """An acquired concurrency slot, released on exit or after ``seconds``."""
 
-    def __init__(self, slots: asyncio.Semaphore) -> None:
+    def __init__(self, slots: asyncio.Semaphore, seconds: float) -> None:
+        self._seconds = seconds
         self._slots = slots
         self._timer: asyncio.TimerHandle | None = None
 
     def __enter__(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(SLOT_SECONDS, self._release)
+        self._timer = asyncio.get_running_loop().call_later(self._seconds, self._release)
 
     def __exit__(self, *_: object) -> None:
         self._release()
@@ -243,11 +244,17 @@ class _Slot:
             self._slots.release()
 
 
-async def work(queue: Queue[K], handle: Callable[[K], Awaitable[None]], workers: int, at_once: int = 0) -> None:
+async def work(
+    queue: Queue[K],
+    handle: Callable[[K], Awaitable[None]],
+    workers: int,
+    at_once: int = 0,
+    slot_seconds: float = SLOT_SECONDS,
+) -> None:
     """Run workers until cancelled.
 
     ``at_once`` limits concurrency, which bounds memory during a burst. A handler that runs longer than
-    :data:`SLOT_SECONDS` is assumed to wait for I/O and no longer counts, so an unresponsive server blocks no other key.
+    ``slot_seconds`` is assumed to wait for I/O and no longer counts, so an unresponsive server blocks no other key.
 
     ``handle`` reports its own failures and calls :meth:`Queue.retry`. Unexpected exceptions are logged and retried
     here, so they affect only one key. :class:`~pgherd.errors.Fenced` stops all workers.
@@ -257,7 +264,7 @@ async def work(queue: Queue[K], handle: Callable[[K], Awaitable[None]], workers:
 
     async def worker() -> None:
         while True:
-            slot = _Slot(slots)
+            slot = _Slot(slots, slot_seconds)
             await slots.acquire()
             key = await queue.get()
             try:

@@ -3,12 +3,17 @@
 Invariant: the store holds the newest version of each object seen in any list, watch event or write response, so these
 may arrive in any order. The only exception is a server that was restored from a backup: with ``rewound``, listed
 objects replace the cached ones regardless of version.
+
+Only the event loop changes a store. Other threads may get, iterate and read a cluster's objects. Each of these is
+atomic.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any, Generic, TypeVar
 
 from pgherd.facts.key import Key
@@ -19,6 +24,7 @@ from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.kube.significance import SIGNIFICANCE
 
 V = TypeVar("V", bound=View)
+_NAME = attrgetter("metadata.name")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,14 +49,14 @@ class Store(Generic[V]):
         self.resource = resource
         self._label = label
         self._objects: dict[Key, V] = {}
-        self._clusters: dict[Key, tuple[str, ...]] = {}
+        self._clusters: dict[Key, list[V]] = {}
         self._significant = SIGNIFICANCE.get(resource.kind)
 
     def __len__(self) -> int:
         return len(self._objects)
 
     def __iter__(self) -> Iterator[V]:
-        return iter(self._objects.values())
+        return iter(list(self._objects.values()))
 
     def get(self, namespace: str, name: str) -> V | None:
         """The object of that name."""
@@ -67,7 +73,7 @@ class Store(Generic[V]):
 
     def of_cluster(self, cluster: Key) -> list[V]:
         """Objects of one cluster, ordered by name."""
-        return [self._objects[Key(cluster.namespace, name)] for name in self._clusters.get(cluster, ())]
+        return list(self._clusters.get(cluster, ()))
 
     def cluster_of(self, view: V) -> Key | None:
         """Return the object's cluster: from the spec of an operation, else from the label, else from the owner."""
@@ -98,7 +104,7 @@ class Store(Generic[V]):
         after = self.cluster_of(view)
         if before != after:
             self._leave(before, key.name)
-            self._enter(after, key.name)
+        self._enter(after, view)
         if old is not None and before == after and self._significant and not self._significant(old, view):
             return None
         return Change(self.resource, old, view, _distinct(before, after), initial)
@@ -113,17 +119,20 @@ class Store(Generic[V]):
         self._leave(cluster, key.name)
         return Change(self.resource, old, None, _distinct(cluster), False)
 
-    def _enter(self, cluster: Key | None, name: str) -> None:
+    def _enter(self, cluster: Key | None, view: V) -> None:
+        """Add the object to its cluster, or replace its previous version there."""
         if cluster is not None:
-            self._clusters[cluster] = tuple(sorted((*self._clusters.get(cluster, ()), name)))
+            members = self._clusters.setdefault(cluster, [])
+            place = bisect_left(members, view.metadata.name, key=_NAME)
+            is_known = place < len(members) and members[place].metadata.name == view.metadata.name
+            members[place : place + is_known] = [view]
 
     def _leave(self, cluster: Key | None, name: str) -> None:
         if cluster is None:
             return
-        members = tuple(member for member in self._clusters[cluster] if member != name)
-        if members:
-            self._clusters[cluster] = members
-        else:
+        members = self._clusters[cluster]
+        del members[bisect_left(members, name, key=_NAME)]
+        if not members:
             del self._clusters[cluster]
 
 

@@ -20,6 +20,9 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import NETWORK_POLICIES, OPTIONAL_CHILDREN, POSTGRES_OPERATIONS, Resource
 
+AT_ONCE = 8
+"""Requests in flight for one cluster. Those of other clusters wait behind them for the rate limit."""
+
 
 @dataclass(frozen=True)
 class Children:
@@ -85,6 +88,8 @@ async def _by_name(
 ) -> list[View]:
     """Fetch objects by name, ignoring those that belong to another cluster."""
     refs = [resource.at(cluster.namespace, name) for name in dict.fromkeys(names)]
-    views = await asyncio.gather(*(kube.find(ref) for ref in refs))
+    views: list[View | None] = []
+    for start in range(0, len(refs), AT_ONCE):
+        views += await asyncio.gather(*(kube.find(ref) for ref in refs[start : start + AT_ONCE]))
     belongs = caches.store(resource).cluster_of
     return [view for view in views if view is not None and belongs(view) == cluster]

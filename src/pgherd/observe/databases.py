@@ -24,6 +24,7 @@ from pgherd.desired.databases.databases import DesiredDatabases, desired_databas
 from pgherd.desired.databases.personal_logins import login_role
 from pgherd.desired.databases.removal import left
 from pgherd.desired.databases.roles import DesiredRoles, desired_roles
+from pgherd.desired.per_context import per_context
 from pgherd.desired.replicas import replica_count
 from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.catalogs import Catalogs
@@ -34,6 +35,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import LoginRefused, Unknown
+from pgherd.lanes import computed
 from pgherd.observe.passwords import PasswordChecks
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import INVALID_PASSWORD, Address, connect
@@ -92,12 +94,12 @@ class Databases:
             return Unknown("the cluster has no leader" if leader is None else f"the leader {leader.name} is not up")
         if not addresses:
             return Unknown("the password of the superuser is not known")
-        expected = _expected(observed, context)
-        if self._is_settled(observed, context, expected):
+        question = await computed(self._question, observed, context, asyncio.get_running_loop().time())
+        if question is None:
             return NOT_ASKED
+        expected, names, leaving = question
         for address in addresses:
-            names = expected.roles.names | expected.contents.grantees | expected.logins
-            catalogs = await _read(address, names, left(context).roles)
+            catalogs = await _read(address, names, leaving)
             if not isinstance(catalogs, LoginRefused):
                 break
         if isinstance(catalogs, Unknown):
@@ -124,14 +126,23 @@ class Databases:
         self.read_again(key)
         self._passwords.forget(key)
 
-    def _is_settled(self, observed: Observed, context: Context, expected: _Expected) -> bool:
+    def _question(
+        self, observed: Observed, context: Context, now: float
+    ) -> tuple[_Expected, frozenset[str], frozenset[str]] | None:
+        """Return the expected state, the roles to read and those that leave. None if the catalogs match."""
+        expected = _expected(observed, context)
+        if self._is_settled(observed, context, expected, now):
+            return None
+        return expected, expected.roles.names | expected.contents.grantees | expected.logins, left(context).roles
+
+    def _is_settled(self, observed: Observed, context: Context, expected: _Expected, now: float) -> bool:
         settled = self._settled.get(observed.key)
         if settled is None or settled.expected != expected:
             return False
         if settled.position is not None and settled.position == _position(observed.leader):
             return True
         believed = LISTED if context.postgresql.spec.grants else CACHE_TTL
-        return asyncio.get_running_loop().time() < settled.since + believed
+        return now < settled.since + believed
 
 
 def _position(leader: Instance | None) -> int | None:
@@ -160,13 +171,20 @@ async def _inside(address: Address, database: str, contents: DesiredContents) ->
         return Unknown(str(error))
 
 
-def _expected(observed: Observed, context: Context) -> _Expected:
+@per_context
+def _desired(context: Context) -> tuple[DesiredRoles, DesiredDatabases, DesiredContents]:
+    """Computed for the reading, so that settling it costs nothing."""
     roles = desired_roles(context)
+    return roles, desired_databases(context, roles), desired_contents(context)
+
+
+def _expected(observed: Observed, context: Context) -> _Expected:
+    roles, databases, contents = _desired(context)
     leader = observed.leader
     return _Expected(
         roles=roles,
-        databases=desired_databases(context, roles),
-        contents=desired_contents(context),
+        databases=databases,
+        contents=contents,
         removal=context.postgresql.spec.removal,
         declared=context.declared,
         logins=frozenset(login_role(asked.user) for asked in observed.logins),

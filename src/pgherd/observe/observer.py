@@ -17,13 +17,14 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.known_names import known_names
-from pgherd.desired.pods.references import pod_references
+from pgherd.desired.pods.references import Reference, pod_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.errors import Forbidden, ManifestError
 from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.fingerprint import Learned
 from pgherd.facts.key import Key
+from pgherd.facts.members import PatroniCluster
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
@@ -35,6 +36,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import SECRETS
+from pgherd.lanes import computed
 from pgherd.observe.children import read_children
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
@@ -67,16 +69,17 @@ class Observer:
 
     async def observe(self, key: Key, resource: PostgresqlResource | None, config: OperatorConfiguration) -> Observed:
         """Observe a cluster. For a deleted one, ``resource`` is None or its last known state."""
-        manifest = read_manifest(resource) if resource is not None else None
+        manifest = await computed(read_manifest, resource) if resource is not None else None
         named = await self._named(key, resource, manifest, config)
-        names = self._known_names(key, manifest, config, named)
+        is_cached = not self.caches.refusals(key.namespace)
+        names = {} if is_cached else await computed(self._known_names, key, manifest, config, named)
         read = await read_children(self.caches, self.surroundings.kube, key, names)
         children, unread = read.by_kind, {**read.unread, **self.unread}
         recipients: Mapping[str, Recipient] = {}
         if isinstance(manifest, Postgresql):
             context = Context(postgresql=manifest, config=config)
             secrets = children.setdefault("Secret", {})
-            secrets |= claimed_elsewhere(self.caches, key, context)
+            secrets |= await computed(claimed_elsewhere, self.caches, key, context)
             if config.kubernetes.enable_cross_namespace_secret:
                 secrets |= await self._secrets_elsewhere(key, manifest, config, unread)
                 recipients = await read_recipients(self.surroundings.kube, context)
@@ -108,8 +111,7 @@ class Observer:
         account = config.kubernetes.pod_service_account_name
         source = SourceCluster()
         if isinstance(manifest, Postgresql):
-            source = source_cluster(self.caches, manifest, config, patroni)
-            source = replace(source, clone_secret=clone_secret(self.caches, manifest, context))
+            source = await computed(self._source, context, patroni)
         found = tuple(
             replace(instance, status=statuses.get(instance.name))
             for instance in instances(pods, patroni, role_label, silent)
@@ -127,6 +129,14 @@ class Observer:
                 for kind in ("ServiceAccount", "RoleBinding")
             },
         )
+
+    def _source(self, context: Context, patroni: PatroniCluster | Unknown) -> SourceCluster:
+        source = source_cluster(self.caches, context.postgresql, context.config, patroni)
+        return replace(source, clone_secret=clone_secret(self.caches, context.postgresql, context))
+
+    def _references(self, manifest: Postgresql, config: OperatorConfiguration) -> list[Reference]:
+        context = Context(postgresql=manifest, config=config)
+        return list(pod_references(replace(context, clone_secret=clone_secret(self.caches, manifest, context))))
 
     async def _surroundings(self, kind: str, ref: Key, unread: dict[str, str], *, doubt: bool) -> frozenset[str]:
         try:
@@ -146,12 +156,10 @@ class Observer:
         if not isinstance(manifest, Postgresql) or resource is None or resource.metadata.deleting:
             return NamedObjects()
         tls = server_tls(manifest, config)
-        context = Context(postgresql=manifest, config=config)
-        context = replace(context, clone_secret=clone_secret(self.caches, manifest, context))
         named = await self.named.read(key.namespace, config, backup=bool(manifest.spec.enable_logical_backup))
         return replace(
             named,
-            missing=await self.named.missing(key, pod_references(context)),
+            missing=await self.named.missing(key, await computed(self._references, manifest, config)),
             certificate=await self.named.certificate(key, tls),
             certificate_ends=await self.named.certificate_ends(key, tls),
         )
@@ -174,7 +182,7 @@ class Observer:
         Those that may not be read are added to ``unread``.
         """
         secrets: dict[str, View] = {}
-        for role_secret in role_secrets(Context(postgresql=manifest, config=config)):
+        for role_secret in await computed(role_secrets, Context(postgresql=manifest, config=config)):
             if role_secret.namespace == key.namespace:
                 continue
             place = f"{role_secret.namespace}/{role_secret.name}"

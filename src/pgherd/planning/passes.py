@@ -33,6 +33,7 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
+from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions
 from pgherd.observe.manifest import read_status
@@ -153,20 +154,26 @@ async def plan_pass(
     if (blind := without_rights(observed)) is not None:
         return PlannedPass(observed, blind)
     try:
-        require_usable(manifest, config, created=observed.is_created)
+        await computed(require_usable, manifest, config, created=observed.is_created)
         if trial is not None:
             observed = replace(observed, refused_parameters=await trial(observed, manifest))
-        context = build_context(observed, manifest, config, draw_password)
+        context = await computed(build_context, observed, manifest, config, draw_password)
         if databases.access and (removed := removed_extensions(observed, manifest)):
             used = await used_extensions(removed, superuser_addresses(observed, context), own_libraries(context))
             observed = replace(observed, used_extensions=used)
-            context = build_context(observed, manifest, config, draw_password)
+            context = await computed(build_context, observed, manifest, config, draw_password)
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
     addresses = superuser_addresses(observed, context)
     catalogs = await databases.observe(observed, context, addresses)
     observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
-    return PlannedPass(observed, plan_cluster(Cluster(observed, config, context, now)), context)
+    return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
+
+
+def _plan(cluster: Cluster) -> Plan:
+    plan = plan_cluster(cluster)
+    _ = plan.effects, plan.wait, plan.read_again  # cached here, outside the event loop
+    return plan
 
 
 async def _source(observed: Observed, context: Context, addresses: Sequence[Address]) -> SourceServer | Unknown:

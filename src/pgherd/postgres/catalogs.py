@@ -11,6 +11,7 @@ from psycopg.rows import TupleRow
 
 from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs, DatabaseFacts, Membership, RoleFacts
 from pgherd.facts.verifiers import Verifier
+from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch_together
 
 _SERVER = """
@@ -82,7 +83,7 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
     )
     server, memberships, roles, databases = await fetch_together(conn, queries)
     ((version, age, every_name),) = server
-    read = _read_roles(memberships, roles)
+    read = await computed(_read_roles, memberships, roles)
     return Catalogs(
         server_version=version,
         roles=read,

@@ -9,7 +9,8 @@ There is no pool, because it would hold idle sessions in thousands of databases.
   4.6);
 * is abandoned after ``ANSWER_WITHIN`` without a response, because a hung pod or lost node never responds;
 * applies ``STATEMENT_TIMEOUT`` and ``LOCK_TIMEOUT``, so that it does not block users while it waits for a lock. The
-  next pass retries.
+  next pass retries;
+* gives libpq finished SCRAM keys (:mod:`pgherd.postgres.login_keys`), so that it never hashes in the event loop.
 
 TLS is required (spec lifecycle 4.1). The certificate is verified if its CA is known
 (:class:`~pgherd.facts.certificates.ServerIdentity`). Otherwise it is self-signed.
@@ -32,8 +33,11 @@ from pgherd.certificates import file_in_memory
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
+from pgherd.postgres.challenge import Challenge, ask_challenge
+from pgherd.postgres.login_keys import KEYS, Login
 
 CONNECT_TIMEOUT = 15
+LOGIN_ATTEMPTS = 3
 STATEMENT_TIMEOUT = 60
 LOCK_TIMEOUT = 10
 ANSWER_WITHIN = 2.0 * STATEMENT_TIMEOUT
@@ -87,12 +91,54 @@ async def connect(
     DatabaseError (login refused); errors of statements inside the block come out as DatabaseError or Unreachable too.
     """
     with ExitStack() as files:
-        conn = await _connected(address, _server(address, files), writable, timeout)
+        conn = await _logged_in(address, _server(address, files), writable, timeout)
         try:
             async with conn:
                 yield conn
         except psycopg.Error as caught:
             raise as_pgherd_error(caught, f"database {address}") from None
+
+
+async def _logged_in(address: Address, server: str, writable: bool, timeout: int) -> Connection:
+    """Log in with keys for the role's current salt.
+
+    A refused password is reported only if the salt was the same before and after. Callers reset such a password.
+    """
+    login = Login(address.host, address.port, address.user, address.password)
+    challenge = KEYS.recent(login)
+    if challenge is None:
+        challenge = await _challenge(address, timeout)
+    for _ in range(LOGIN_ATTEMPTS):
+        keys = await KEYS.options(login, challenge)
+        try:
+            conn = await _connected(address, make_conninfo(server, **keys), writable, timeout)
+        except DatabaseError as refusal:
+            if refusal.sqlstate != INVALID_PASSWORD:
+                raise
+            used, challenge = challenge, await _challenge(address, timeout)
+            if challenge is not None and challenge == used:
+                raise
+        else:
+            KEYS.accepted(login, challenge)
+            return conn
+    raise Unreachable(f"database {address}: the server's SCRAM salt was unknown or changed in each of several logins")
+
+
+async def _challenge(address: Address, timeout: int) -> Challenge | None:
+    """Try the hosts and the kinds of encryption in libpq's order."""
+    sslmode = "require" if address.identity else address.sslmode
+    silent = 0
+    for host in (hosts := address.host.split(",")):
+        try:
+            async with asyncio.timeout(timeout):
+                for tls in {"prefer": (True, False), "disable": (False,)}.get(sslmode, (True,)):
+                    if challenge := await ask_challenge(host, address.port, address.user, address.database, tls=tls):
+                        return challenge
+        except TimeoutError:
+            silent += 1
+    if silent == len(hosts):
+        raise Unreachable(f"database {address}: connection timeout expired")
+    return None
 
 
 async def _connected(address: Address, server: str, writable: bool, timeout: int) -> Connection:

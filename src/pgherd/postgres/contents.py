@@ -12,6 +12,7 @@ from psycopg.rows import TupleRow
 from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.pooler_lookup import FUNCTION
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
+from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch_together
 from pgherd.postgres.grants import grants_query, read_grants
 from pgherd.postgres.schemas import read_schemas, schema_queries
@@ -85,8 +86,8 @@ async def read_contents(conn: Connection, desired: DesiredContents, database: st
             for name, tables, kinds in publications
         },
         missing=frozenset((schema, name) for schema, name in missing),
-        schemas=read_schemas(*answers["schemas"]) if schemas is not None else None,
-        grants=read_grants(grants, answers["grants"][0]) if grants else {},
+        schemas=await computed(read_schemas, *answers["schemas"]) if schemas is not None else None,
+        grants=await computed(read_grants, grants, answers["grants"][0]) if grants else {},
     )
 
 

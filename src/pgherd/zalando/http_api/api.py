@@ -23,6 +23,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.redaction import redacted
 from pgherd.facts.view import fields
 from pgherd.http_get import http_get
+from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
 from pgherd.zalando.http_api import configuration
 from pgherd.zalando.http_api.clusters import Clusters, error_of, team_of
@@ -78,7 +79,7 @@ class ZalandoApi:
             case ["status"]:
                 return self._status()
             case ["databases"]:
-                return self.clusters.databases()
+                return await computed(self.clusters.databases)
             case ["clusters", *below]:
                 return await self._of_clusters(below)
             case ["workers", number, what]:
@@ -95,9 +96,9 @@ class ZalandoApi:
     async def _of_clusters(self, below: Sequence[str]) -> Any:
         match below:
             case []:
-                return self.clusters.teams()
+                return await computed(self.clusters.teams)
             case [team]:
-                return self.clusters.team(team)
+                return await computed(self.clusters.team, team)
             case [namespace, name]:
                 return await self._cluster(Key(namespace, name))
             case [namespace, name, "logs"]:
@@ -118,7 +119,7 @@ class ZalandoApi:
             "CurrentProcess": self.workers.process(key),
             "Worker": self.workers.of(key),
             "Status": {"PostgresClusterStatus": read_status(resource).get("PostgresClusterStatus", "")},
-            "Spec": redacted(fields(resource.spec)),
+            "Spec": await computed(lambda: redacted(fields(resource.spec))),
             "Error": error_of(resource),
         }
 
@@ -128,14 +129,14 @@ class ZalandoApi:
             case "all", "status":
                 return await workers.statuses()
             case "all", "queue":
-                return workers.queues()
+                return await workers.queues()
         number = int(which) if which.isascii() and which.isdigit() else workers.count
         if what == "status":
             return await workers.status(number) if number < workers.count else IDLE
         if number >= workers.count or what not in ("queue", "logs"):
             raise NotFound(f"there is nothing at /workers/{which}/{what}; the workers are 0 to {workers.count - 1}")
         if what == "queue":
-            return workers.queues()[str(number)]
+            return (await workers.queues())[str(number)]
         keys = [resource.key for resource in self.clusters.resources()]
         lines = self._lines([key for key in keys if workers.of(key) == number])
         return [_entry(line) | {"ClusterName": str(line.cluster)} for line in lines]

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from pgherd.controllers.postgresql import CLUSTER
+from pgherd.controllers.current import CLUSTER
 from pgherd.facts.key import Key
 
 KEPT = 5000

@@ -28,6 +28,7 @@ from pgherd.facts.redaction import redacted
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Waiting
 from pgherd.kube.resources import POSTGRESQLS, Resource
+from pgherd.lanes import computed
 from pgherd.observe.manifest import as_object, read_status
 from pgherd.zalando.http_api.times import rfc3339
 
@@ -96,11 +97,11 @@ class Workers:
             "CurrentProcess": self.process(work.cluster, work.since),
         }
 
-    def queues(self) -> dict[str, Any]:
+    async def queues(self) -> dict[str, Any]:
         """Number → the clusters that wait for the worker."""
         queues: dict[str, Any] = {str(number): {"Keys": [], "List": []} for number in range(self.count)}
         for waiting in self.controller.queue.waiting:
-            event, queue = self._event(waiting), queues[str(self.of(waiting.key))]
+            event, queue = await computed(self._event, waiting), queues[str(self.of(waiting.key))]
             queue["Keys"].append(f"{event['EventType']}-{event['UID']}")
             queue["List"].append(event)
         return queues
