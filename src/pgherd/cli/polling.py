@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
+from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.output import note
 from pgherd.client.objects import conditions_of
 from pgherd.client.session import Session
@@ -43,6 +44,11 @@ async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwi
 
 async def report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
     """Print the progress of the operator and the members until ``reached`` is true. There is no timeout."""
+    async with reporting_delays(session, cluster):
+        await _report_until(session, cluster, reached)
+
+
+async def _report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
     said: set[str] = set()
     while True:
         present: set[str] = set()

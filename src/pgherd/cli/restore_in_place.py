@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, follow
+from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
@@ -59,10 +60,11 @@ async def _wait_for_primary(session: Session, name: str) -> None:
     output.note("waiting for a member to start without these parameters")
     loop = asyncio.get_running_loop()
     deadline = loop.time() + STARTS_WITHIN
-    while loop.time() < deadline:
-        if await _has_primary(session, name):
-            return
-        await asyncio.sleep(PAUSE)
+    async with reporting_delays(session, name):
+        while loop.time() < deadline:
+            if await _has_primary(session, name):
+                return
+            await asyncio.sleep(PAUSE)
 
 
 async def _has_primary(session: Session, name: str) -> bool:

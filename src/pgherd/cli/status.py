@@ -22,6 +22,8 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
         return
     output.heading(f"postgresql {session.namespace}/{name}", facts["cluster"])
     _conditions(facts["conditions"])
+    if seen.unprocessed:
+        output.note(seen.unprocessed, style="yellow")
     _members(seen.members, form)
     operations = [
         [operation["age"], operation["action"], operation["phase"], operation["message"]]

@@ -6,7 +6,6 @@ interrupted at any time.
 
 from __future__ import annotations
 
-import asyncio
 import json
 from dataclasses import dataclass
 from typing import Any
@@ -14,6 +13,7 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import PAUSE_IMPACT, OperationRequest, ask, follow
+from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
@@ -112,15 +112,15 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
     if target.logical:
         await _announce(session, name, target)
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), target.patch())
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + TAKEN_UP_WITHIN
-    while loop.time() < deadline:
-        for operation in await requests.of_cluster(session, name):
-            if operation.metadata.name not in previous and _upgrades_to(operation, target.version):
-                await follow(session, operation)
-                return
-        await asyncio.sleep(PAUSE)
-    raise PgherdError(f"the operator has not started the upgrade of {name}; pgherd status {name} shows why")
+
+    async def started() -> PostgresOperation | None:
+        new = (one for one in await requests.of_cluster(session, name) if one.metadata.name not in previous)
+        return next((one for one in new if _upgrades_to(one, target.version)), None)
+
+    late = f"the operator has not started the upgrade of {name}; pgherd status {name} shows why"
+    async with reporting_delays(session, name):
+        operation = await until(started, TAKEN_UP_WITHIN, late)
+    await follow(session, operation)
 
 
 async def _announce(session: Session, name: str, target: Target) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
+from pgherd.api.manifest.size import too_large
 from pgherd.errors import ManifestError
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.postgresql import PostgresqlResource
@@ -16,9 +17,11 @@ from pgherd.facts.view import fields
 def read_manifest(resource: PostgresqlResource) -> Postgresql | ManifestError:
     """Parse; an error is a value here, because it is a fact about the cluster like any other."""
     try:
-        return parse_postgresql(as_object(resource))
+        manifest = parse_postgresql(as_object(resource))
     except ManifestError as error:
         return error
+    faults = too_large(manifest)
+    return ManifestError(f"postgresql {manifest.key}", faults) if faults else manifest
 
 
 def as_object(resource: PostgresqlResource) -> dict[str, Any]:

@@ -11,11 +11,12 @@ from pgherd.facts.secret_owner import CONSENT, SENDERS, Recipient
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
+from pgherd.lanes import computed
 
 
 async def read_recipients(kube: Kube, context: Context) -> dict[str, Recipient]:
     """Return the recipients by namespace. The caches are not used, because they may not cover these namespaces."""
-    namespaces = {secret.namespace for secret in role_secrets(context)} - {context.namespace}
+    namespaces = {secret.namespace for secret in await computed(role_secrets, context)} - {context.namespace}
     return {namespace: await _recipient(kube, namespace, context.name) for namespace in sorted(namespaces)}
 
 

@@ -12,6 +12,7 @@ from typing import Any
 from pgherd.api.types import ROLE_NAME
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
+from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.cli.psql import primary
 from pgherd.cli.transfer import applications
@@ -20,6 +21,7 @@ from pgherd.client.objects import Object
 from pgherd.client.operations import requests
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
+from pgherd.client.views.overview import find
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import AlreadyExists, Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
@@ -30,6 +32,8 @@ from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS, POSTGRESQLS, SECRET
 from pgherd.plan.operations.transfer import has_switched, transfer_id
 
 TAKEN_UP_WITHIN = 60.0
+PER_USER = 0.1
+"""Further seconds for each user, whose Secret the operator may create first."""
 CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
 PAUSE = 0.5
 NEEDS_USER = ("blocked", "paused", "refused", UNSTARTED)
@@ -139,14 +143,15 @@ class Move:
         """Wait for the cleanup, then delete the Secret that this command has created."""
         operation = operation or await self.operation()
         message = ""
-        with on_interrupt(f"the cleanup continues without this command; {self.command} shows it"):
-            while operation is not None and not operation.is_finished:
-                if operation.status.message != message and message:
-                    output.note(f"  {operation.status.message}")
-                message = operation.status.message
-                await asyncio.sleep(PAUSE)
-                with suppress(Unreachable, Overloaded):
-                    operation = await self._session.kube.find(self._ref(operation))
+        async with reporting_delays(self._session, self._name):
+            with on_interrupt(f"the cleanup continues without this command; {self.command} shows it"):
+                while operation is not None and not operation.is_finished:
+                    if operation.status.message != message and message:
+                        output.note(f"  {operation.status.message}")
+                    message = operation.status.message
+                    await asyncio.sleep(PAUSE)
+                    with suppress(Unreachable, Overloaded):
+                        operation = await self._session.kube.find(self._ref(operation))
         if operation is not None and operation.spec.arguments.get("secretName") == self._own_secret:
             await self._session.kube.delete(SECRETS.at(self._session.namespace, self._own_secret))
         output.say(operation.status.message if operation is not None else "the operation was deleted")
@@ -226,8 +231,15 @@ class Move:
 
     async def _follow(self, goals: Collection[str] | None) -> TransferReport:
         """Print the reports on the current section until one has a phase of ``goals``, or any phase for None."""
+        async with reporting_delays(self._session, self._name):
+            return await self._print_reports(goals)
+
+    async def _print_reports(self, goals: Collection[str] | None) -> TransferReport:
+        users = 0
+        with suppress(Unreachable, Overloaded):
+            users = len((await find(self._session, self._name))["spec"].get("users") or ())
         late = f"no operator has started the {self._options.direction}. To fix: pgherd status {self._name}"
-        operation, message = await until(self.operation, TAKEN_UP_WITHIN, late), ""
+        operation, message = await until(self.operation, TAKEN_UP_WITHIN + users * PER_USER, late), ""
         token = self._request(self.section, operation.metadata.uid)["token"]
         with on_interrupt(f"the {self._options.direction} continues without this command; {self.command} shows it"):
             while True:

@@ -17,6 +17,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgres_team import parse_postgres_team
 from pgherd.api.manifest.postgresql import parse_postgresql
+from pgherd.api.manifest.size import too_large
 from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX, Document, is_template
@@ -122,6 +123,8 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     from pgherd.desired.unhandled import unhandled_fields
 
     manifest = parse_postgresql(obj)
+    if oversized := too_large(manifest):
+        return Findings(tuple(oversized))
     faults = list(dict.fromkeys([*name_faults(manifest, config), *check_postgresql(manifest, config, created=created)]))
     faults += [*useless_switches(obj), *metadata_faults(obj)]
     context = offline_context(manifest, config)

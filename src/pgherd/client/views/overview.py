@@ -28,6 +28,8 @@ class Overview:
 
     members: Members
     facts: Mapping[str, Any]
+    unprocessed: str = ""
+    """Set if the conditions describe an earlier manifest."""
 
 
 async def overview(session: ReadingSession, name: str) -> Overview:
@@ -49,7 +51,22 @@ async def overview(session: ReadingSession, name: str) -> Overview:
         "services": await _services(session, members),
         "events": await _events(session, name),
     }
-    return Overview(members, {**_facts(resource, members, await server_version(members)), **beside})
+    return Overview(
+        members, {**_facts(resource, members, await server_version(members)), **beside}, unprocessed(resource)
+    )
+
+
+def unprocessed(resource: Mapping[str, Any]) -> str:
+    """Return a sentence if the status is older than the manifest, otherwise an empty string."""
+    status, latest = resource.get("status") or {}, resource["metadata"].get("generation")
+    if not status:
+        return "no operator has processed the manifest yet"
+    seen = status.get("observedGeneration", latest) if isinstance(status, Mapping) else latest
+    return (
+        ""
+        if seen == latest
+        else f"the operator has processed generation {seen} of the manifest, but not yet generation {latest}"
+    )
 
 
 async def find(session: ReadingSession, name: str) -> dict[str, Any]:

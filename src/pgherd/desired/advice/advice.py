@@ -14,6 +14,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     parameters.parameters,
     parameters.patroni,
     manifest.names,
+    manifest.size,
     manifest.members,
     databases.roles,
     databases.rotation,

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pgherd.api.manifest.names import LONGEST_NAME, LONGEST_SERVICE_NAME, service_name_faults
 from pgherd.api.manifest.removed import REMOVED
+from pgherd.api.manifest.size import large
 from pgherd.api.types import END_OF_LIFE_VERSIONS, PREVIEW_VERSIONS
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import bad_downscaler_expressions
@@ -51,6 +52,10 @@ def names(ctx: Context) -> Iterator[Notice]:
                 "ServiceNameRefused",
                 Fault("metadata.name", problem, f"use at most {longest} characters in a new cluster"),
             )
+
+
+def size(ctx: Context) -> Iterator[Notice]:
+    yield from (Notice("ManifestLarge", fault) for fault in large(ctx.postgresql))
 
 
 def members(ctx: Context) -> Iterator[Notice]:

@@ -14,7 +14,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.server_parameters import amount, parameter_fault
-from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS
+from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
 from pgherd.fields.paths import path_of, shown
@@ -64,6 +64,8 @@ def parameters(ctx: Context) -> Iterator[Notice]:
             yield Notice("ParameterIgnored", fault)
         elif problem := _danger(name.lower(), value.strip().lower()):
             yield Notice("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
+        elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
+            yield Notice("ParameterDangerous", fault)
     for fault in ctx.held_parameters:
         yield Notice("ParameterHeldBack", fault)
 

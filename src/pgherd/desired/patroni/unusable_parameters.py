@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from itertools import chain
 
 from pgherd.api.quantity import parse
 from pgherd.desired.context import Context
@@ -23,6 +24,8 @@ MEBIBYTE = 2**20
 PARAMETERS = "spec.postgresql.parameters"
 _OFF = frozenset({"off", "false", "no", "0"})
 LEAST_CONNECTIONS = 25
+MOST_SCRAM_ITERATIONS = 1_000_000
+"""OWASP recommends 600,000."""
 _RESERVED = ("superuser_reserved_connections", "reserved_connections")
 
 
@@ -41,7 +44,8 @@ def unusable_parameters(ctx: Context) -> tuple[Unusable, ...]:
         for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items()
         if parameter_fault("", name, value) is None
     }
-    return (*_wal_sizes(ctx, written), *_connections(written), *_memory(ctx, written), *_encryption(written))
+    found = (_wal_sizes(ctx, written), _connections(written), _memory(ctx, written), _encryption(written))
+    return (*chain(*found), *_iterations(written))
 
 
 Written = Mapping[str, tuple[str, str]]
@@ -94,6 +98,20 @@ def _memory(ctx: Context, written: Written) -> Iterator[Unusable]:
         problem = f"does not fit into the memory of the pod (its limit is {limits['memory']})"
         fix = "write about a quarter of the limit, or raise spec.resources.limits.memory"
         yield _unusable(name, value, problem, fix)
+
+
+def costly_logins(name: str, value: str) -> Fault | None:
+    """Report a ``scram_iterations`` above :data:`MOST_SCRAM_ITERATIONS`."""
+    if name.lower() != "scram_iterations" or (amount(name.lower(), value) or 0) <= MOST_SCRAM_ITERATIONS:
+        return None
+    problem = "makes each login and each new password take about a second of CPU or more, for pgherd too"
+    return Fault(f"{PARAMETERS}.{name}", problem, f"write at most {MOST_SCRAM_ITERATIONS}", shown(value))
+
+
+def _iterations(written: Written) -> Iterator[Unusable]:
+    name, value = written.get("scram_iterations", ("", ""))
+    if fault := costly_logins(name, value):
+        yield Unusable(frozenset({name}), fault)
 
 
 def _encryption(written: Written) -> Iterator[Unusable]:

@@ -1,0 +1,41 @@
+"""Commands say so when ``observedGeneration`` does not move."""
+
+from __future__ import annotations
+
+import pytest
+
+from cli.servers import Server
+from kube.conftest import until
+from kube.test_isolation import cluster
+from pgherd.cli.operator_delay import reporting_delays
+from pgherd.kube.resources import POSTGRESQLS
+
+BEHIND = "the operator has processed generation 1 of the manifest, but not yet generation 2"
+
+
+@pytest.fixture
+async def changed(server: Server) -> None:
+    ref = POSTGRESQLS.at("default", "acid-a")
+    await server.kube.create(POSTGRESQLS, cluster("default", "acid-a"))
+    status = {"PostgresClusterStatus": "Running", "observedGeneration": 1}
+    await server.kube.patch(ref, {"status": status}, subresource="status")
+    await server.kube.patch(ref, {"spec": {"numberOfInstances": 1}})
+
+
+@pytest.mark.usefixtures("changed")
+async def test_a_waiting_command_names_the_generation(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    printed: list[str] = []
+
+    def is_said() -> bool:
+        printed.extend(capsys.readouterr().err.split())
+        return BEHIND in " ".join(printed)
+
+    async with server.invocation.session() as session, reporting_delays(session, "acid-a", patience=0.01):
+        await until(is_said)
+
+
+@pytest.mark.usefixtures("changed")
+async def test_status_says_that_it_describes_an_earlier_manifest(server: Server) -> None:
+    ended = await server.pgherd("status", "acid-a")
+    assert ended.code == 0
+    assert BEHIND in " ".join(ended.err.split())
