@@ -306,6 +306,10 @@ spec:
               enableBackupProof:
                 type: boolean
                 description: Verify each new base backup by restoring it to a separate volume. The status reports the result.
+              enableScheduledJobs:
+                type: boolean
+                description: Run the jobs of pg_cron, TimescaleDB and pg_partman. Temporary clones never do. Spilo ignores
+                  this field.
               enableServerCertificate:
                 type: boolean
                 description: Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is

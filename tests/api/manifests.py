@@ -163,6 +163,7 @@ spec:
   spiloRunAsUser: 101
   podSecurityRestricted: false
   fastFailover: true
+  enableScheduledJobs: true
   extensions: [{name: pg_ivm, image: "registry.example.com/pg-ivm:1.9", preload: [pg_ivm]}]
   maxReplicaLag: 16Mi
   hibernated: false

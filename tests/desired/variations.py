@@ -585,6 +585,7 @@ POOLER = {
 
 BACKUP = {
     "enableBackupProof": _spec(enableBackupProof=True),
+    "enableScheduledJobs": _spec(enableScheduledJobs=True),
     "enable_backup_proof": _options(
         {
             "additionalVolumes": [

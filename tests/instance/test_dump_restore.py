@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import psycopg
@@ -74,3 +76,26 @@ def test_an_outage_never_ends_in_a_false_success(
     dump_restore.restore(store, "latest", host)
     assert connection.execute("SELECT count(*), count(DISTINCT id) FROM event").fetchone() == (ROWS, ROWS)
     script.recover()
+
+
+@pytest.mark.parametrize("form", ["sql", "databases"])
+def test_a_restored_subscription_does_not_own_the_slot_of_the_original(
+    server: tuple[Database, Connection], form: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Subscriptions that the target already had are its own."""
+    database, connection = server
+    monkeypatch.setenv("PATH", str(binaries(database.major) / "bin"), prepend=":")
+    monkeypatch.setenv("PGUSER", "postgres")
+    host, store = str(database.folder), open_store({"WALG_FILE_PREFIX": str(tmp_path)})
+    for name in ("dumped", "existing"):
+        options = f"connect = false, slot_name = {name}"
+        connection.execute(f"CREATE SUBSCRIPTION {name} CONNECTION 'host={host}' PUBLICATION p WITH ({options})")
+    dump = dump_files.whole if form == "sql" else partial(dump_files.by_database, jobs=1)
+    dump_files.describe(store, TARGET_TIME, host, dump(host, store, TARGET_TIME))
+    connection.execute("ALTER SUBSCRIPTION dumped SET (slot_name = NONE); DROP SUBSCRIPTION dumped")
+
+    dump_restore.restore(store, "latest", host)
+    found = connection.execute("SELECT subname, subenabled, subslotname FROM pg_subscription ORDER BY 1").fetchall()
+    for name in ("dumped", "existing"):
+        connection.execute(f"ALTER SUBSCRIPTION {name} SET (slot_name = NONE); DROP SUBSCRIPTION {name}")
+    assert found == [("dumped", False, None), ("existing", False, "existing")]

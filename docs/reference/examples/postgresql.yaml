@@ -139,6 +139,9 @@ spec:
   dockerImage: "example"
   # Verify each new base backup by restoring it to a separate volume. The status reports the result.
   enableBackupProof: true
+  # Run the jobs of pg_cron, TimescaleDB and pg_partman. Temporary clones never do. Spilo ignores this
+  # field.
+  enableScheduledJobs: true
   # Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is
   # `ca.crt` in the Secret `CLUSTER-certificate`.
   enableServerCertificate: true

@@ -24,6 +24,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.teams import Teams
@@ -71,6 +72,7 @@ class Observed:
     instances: tuple[Instance, ...] = ()
     patroni: PatroniCluster | Unknown = NOT_ASKED
     catalogs: Catalogs | Unknown = NOT_ASKED
+    replication: Replication | Unknown = NOT_ASKED
     learned: Container[fingerprint.Learned] = ()
     leaving: Mapping[str, str] = field(default_factory=dict)
     staying: bool = False

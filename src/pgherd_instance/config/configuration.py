@@ -30,6 +30,8 @@ from pgherd_instance.patroni import access
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
 # within this time (``postmaster.IMMEDIATE_SHUTDOWN``).
 SAFETY_MARGIN = 3
+SCHEDULED_JOBS = "scheduled_jobs"
+"""Key for :mod:`pgherd_instance.patroni.scheduled_jobs`."""
 
 
 @dataclass(frozen=True)
@@ -151,6 +153,7 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
             "postgresql": {
                 "use_pg_rewind": True,
                 "use_slots": True,
+                **({SCHEDULED_JOBS: False} if environment.clone_method else {}),
                 "parameters": _dynamic_parameters(machine),
             },
         },
@@ -203,7 +206,7 @@ def _restapi(environment: Environment) -> dict[str, Any]:
 
 def _postgresql(environment: Environment, machine: Machine, major: str, libraries: list[str]) -> dict[str, Any]:
     paths, minor = environment.paths, machine.installations[major].minor
-    scripts = paths.real("/scripts")
+    scripts, jobs = paths.real("/scripts"), environment.variables.get("PGHERD_SCHEDULED_JOBS")
     # CALLBACK_SCRIPT may contain arguments, so it is not quoted.
     ours = shlex.join([f"{scripts}/on_role_change.sh", environment.human_role])
     callback = {"on_start": environment.callback, "on_stop": environment.callback} if environment.callback else {}
@@ -226,6 +229,7 @@ def _postgresql(environment: Environment, machine: Machine, major: str, librarie
             "replication": {"username": environment.replication.name, "password": environment.replication.password},
         },
         "callbacks": {"on_role_change": command, **callback},
+        **({SCHEDULED_JOBS: is_on(jobs)} if jobs else {}),
         **archive_settings.postgresql(environment, major),
     }
 

@@ -54,6 +54,8 @@ def from_primary(arguments: Sequence[str]) -> int:
     with copy_progress.reporting(options.datadir, "copying the source"):
         if not basebackup.copy(copy.place.data, options.connstring, retries=2):
             return 1
+    # A copy of a standby has this file, and would wait for more WAL forever.
+    (copy.place.data / "standby.signal").unlink(missing_ok=True)
     if major_of(copy.place.data) != copy.target or timelines.unused(copy.target):
         # The copy includes all the WAL that it needs.
         copy.end_recovery({"restore_command": "false"}, without_archives(os.environ))

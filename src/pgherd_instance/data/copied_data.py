@@ -17,7 +17,7 @@ from typing import Any
 
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.data import new_data
+from pgherd_instance.data import new_data, subscriptions
 from pgherd_instance.data.replay import recovered, replay
 from pgherd_instance.errors import ConfigurationError, InstanceError
 from pgherd_instance.upgrade import journal, new_cluster, obstacles, own_extensions, timelines
@@ -89,7 +89,14 @@ class Copy:
         self.place.new.rename(self.place.data)
 
     def complete(self) -> None:
-        """Move the copy into the place of the empty data directory."""
+        """Disable the copy's subscriptions, and move it into the place of the empty data directory.
+
+        :raises InstanceError: the copy does not start.
+        """
+        libraries = new_cluster.loadable(self.place, self.target, self.libraries)
+        subscriptions.disable_in(self.place, self.place.data, libraries=libraries)
+        # If the pod restarted now, Patroni would take the source's configuration from this file, including its slots.
+        (self.place.data / "patroni.dynamic.json").unlink(missing_ok=True)
         new_data.complete(self.data)
 
     def _make_new(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:

@@ -2,7 +2,7 @@
 
 If Patroni did the recovery, it would either leave the recovery target in the cluster's configuration or fail to explain
 an unreached target. Here all settings are on the command line, so none persists. The server listens only on a private
-socket, archives nothing and preloads nothing.
+socket, archives nothing, preloads nothing and starts no background workers.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from pgarchive.progress import Progress
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.server import postmaster
 from pgherd_instance.signals import bound_to_this
+from pgherd_instance.upgrade.place import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -35,7 +36,12 @@ LOCKS = "64"
 control file, start with it, and then restart the server to lower it."""
 RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
+NO_WORKERS = {"max_worker_processes": "0", "max_logical_replication_workers": "0"}
+"""Settings that keep subscriptions and the schedulers of all extensions from running. They would act as the source."""
+ORIGINS = "1000"
+"""Number of replication origins. Recovery needs one for each subscription of the source, and fails otherwise."""
 _ISOLATED = {
+    **NO_WORKERS,
     "listen_addresses": "",
     "port": PORT,
     "archive_mode": "off",
@@ -91,7 +97,8 @@ def private_server(
         )
         Path(directory, "hba").write_text("local all all trust\n")
         Path(directory, "ident").touch()
-        parameters = {"config_file": str(configuration), "unix_socket_directories": directory, **_ISOLATED, **settings}
+        own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
+        parameters = {**own, **_ISOLATED, **settings}
         options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
         # The server must exit if this program dies, because nothing else would stop it.
@@ -106,6 +113,11 @@ def private_server(
                 # A fast shutdown.
                 server.send_signal(signal.SIGINT)
                 server.wait()
+
+
+def _origins(data: Path) -> str:
+    """Return the parameter that limits replication origins in the version of ``data``."""
+    return "max_active_replication_origins" if int(major_of(data) or 0) >= 18 else "max_replication_slots"
 
 
 def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:

@@ -22,6 +22,7 @@ from pgarchive.compression import decompress
 from pgarchive.errors import Missing
 from pgarchive.progress import Progress, readable
 from pgarchive.store import Store
+from pgherd_instance.data import subscriptions
 from pgherd_instance.dumps import dump_store
 from pgherd_instance.dumps.dump_files import GLOBALS, StoredFile
 from pgherd_instance.errors import InstanceError
@@ -35,6 +36,7 @@ SHOWN = 20
 """Maximum number of errors in the message. The log has all of them."""
 DATABASES = "SELECT datname FROM pg_database"
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+SUBSCRIPTIONS = "SELECT oid FROM pg_subscription"
 PASSWORD = re.compile(rb" PASSWORD '[^']*'")
 
 
@@ -53,11 +55,12 @@ def restore(store: Store, desired: str, host: str) -> None:
     logger.info("restoring %d from %s into %s", timestamp, store, host)
     errors, files = [], _files(store, timestamp)
     reader = DumpReader(store, files)
-    for file in files:
-        if file.database:
-            errors += _restore_database(reader.read(file), file.database, host)
-        else:
-            errors += _run_sql(reader.read(file), host)
+    with _without_slots(host):
+        for file in files:
+            if file.database:
+                errors += _restore_database(reader.read(file), file.database, host)
+            else:
+                errors += _run_sql(reader.read(file), host)
     missing = {file.database for file in files if file.database} - set(_psql(host, DATABASES).splitlines())
     errors += [f"database {name} is missing" for name in sorted(missing)]
     errors = errors or reader.differences()
@@ -66,6 +69,16 @@ def restore(store: Store, desired: str, host: str) -> None:
         raise InstanceError(f"the dump {timestamp} was restored with errors: {'; '.join(errors[:SHOWN])}{more}")
     # `pgherd restore` reports success only if it finds this line.
     logger.info("%d is restored: %s", timestamp, readable(sum(file.size for file in files)))
+
+
+@contextlib.contextmanager
+def _without_slots(host: str) -> Iterator[None]:
+    """Detach the subscriptions that the block restores. A dump disables them, but names the original's slots."""
+    existing = [int(oid) for oid in _psql(host, SUBSCRIPTIONS).split()]
+    try:
+        yield
+    finally:
+        subscriptions.disable(dump_store.conninfo("postgres"), host=host, spared=existing)
 
 
 def _files(store: Store, timestamp: int) -> list[StoredFile]:

@@ -28,6 +28,7 @@ CHANGES = (
     "upgrades",
     "reinitialize",
     "replayed_settings",
+    "scheduled_jobs",
     "short_lock",
     "slowness",
     "standby_timeline",

@@ -9,10 +9,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from pgherd_instance.data.replay import NO_WORKERS
 from pgherd_instance.upgrade.place import Place, run
 
-# Options for the servers that pg_upgrade starts: no archiving, and a readable log.
-OPTIONS = "-c archive_mode=off -c logging_collector=off -c log_destination=stderr -c ssl=off"
+# Options for the servers that pg_upgrade starts: no archiving, no subscriptions or jobs, and a readable log.
+SETTINGS = {"archive_mode": "off", "logging_collector": "off", "log_destination": "stderr", "ssl": "off", **NO_WORKERS}
+OPTIONS = " ".join(f"-c {name}={value}" for name, value in SETTINGS.items())
 SHOWN = 20
 """Number of lines quoted from each file that an error refers to."""
 

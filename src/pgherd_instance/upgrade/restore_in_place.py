@@ -27,7 +27,7 @@ from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
 from pgherd_instance.archive import versions
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.data import disk_space, tablespaces
+from pgherd_instance.data import disk_space, subscriptions, tablespaces
 from pgherd_instance.data.clone import RESTORE_COMMAND
 from pgherd_instance.data.headroom import Headroom, NoHeadroom
 from pgherd_instance.data.replay import replay, reporting_progress
@@ -64,6 +64,8 @@ def make(place: Place, target_time: str) -> int:
         raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
     except ArchiveError as error:
         raise InstanceError(f"the backup cannot be restored: {error}") from None
+    # Their slots are past the restored rows, and the previous data needs them for a rollback.
+    subscriptions.disable_in(place, place.new, own_slots=True)
     dynamic = place.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, place.new)

@@ -26,6 +26,7 @@ bootstrap:
     postgresql:
       use_pg_rewind: true
       use_slots: true
+      scheduled_jobs: false
       parameters:
         archive_mode: "on"
         archive_timeout: 1800s

@@ -63,6 +63,7 @@ MEANINGS: Mapping[str, str] = {
     "spec.clone.s3_wal_path": "derived from wal_s3_bucket, wal_gs_bucket or wal_az_storage_account",
     "spec.fastFailover": "false",
     "spec.enableConnectionPooler": "a pooler runs if connectionPooler is present",
+    "spec.enableScheduledJobs": "jobs run, unless the cluster was created as a clone",
     "spec.masterNodePort": "Kubernetes chooses",
     "spec.masterPoolerNodePort": "Kubernetes chooses",
     "spec.maxReplicaLag": "the replica service leads to all replicas, and never to the primary",

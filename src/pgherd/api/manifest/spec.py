@@ -74,6 +74,8 @@ class PostgresqlSpec(ApiModel):
     """Spilo image for this cluster."""
     enable_backup_proof: bool | None = Field(default=None, alias="enableBackupProof")
     """Verify each new base backup by restoring it to a separate volume. The status reports the result."""
+    enable_scheduled_jobs: bool | None = Field(default=None, alias="enableScheduledJobs")
+    """Run the jobs of pg_cron, TimescaleDB and pg_partman. Temporary clones never do. Spilo ignores this field."""
     enable_server_certificate: bool | None = Field(default=None, alias="enableServerCertificate")
     """Issue and renew a server certificate, unless `tls` is set. The CA certificate for clients is `ca.crt` in the
     Secret `CLUSTER-certificate`.

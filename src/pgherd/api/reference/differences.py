@@ -147,6 +147,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.enableScheduledJobs",
+        "not available: a clone runs the jobs and subscriptions of its source",
+        "available; a new clone starts with both off",
+        "a copy must not act on other systems as if it were its source",
+        {},
+    ),
+    Difference(
         r"spec\.fastFailover",
         "not available",
         "available, off by default",

@@ -9,6 +9,7 @@ from pgherd.api.manifest.clone import Clone
 from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.pods.environment import Environment, hidden_variable, secret_variable, variable
+from pgherd.facts.temporary_clone import UNTIL
 
 _TOKEN_FILE = "/var/run/secrets/eks.amazonaws.com/serviceaccount/token"  # a path, no token
 
@@ -46,6 +47,15 @@ def standby_environment(ctx: Context) -> Environment:
             variable("STANDBY_WAL_BUCKET_SCOPE_PREFIX", ""),
         ]
     return variables + _web_identity(ctx, "STANDBY")
+
+
+def jobs_environment(ctx: Context) -> Environment:
+    """Empty without ``spec.enableScheduledJobs``. The pod then decides, so existing clones keep their template."""
+    enabled = ctx.postgresql.spec.enable_scheduled_jobs
+    if enabled is None:
+        return []
+    is_temporary = UNTIL in (ctx.postgresql.metadata.annotations or {})
+    return [variable("PGHERD_SCHEDULED_JOBS", "true" if enabled and not is_temporary else "false")]
 
 
 def clone_without_archive(ctx: Context) -> bool:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.spilo_configuration import compact_json, spilo_configuration
-from pgherd.desired.pods.bootstrap_environment import clone_environment, standby_environment
+from pgherd.desired.pods.bootstrap_environment import clone_environment, jobs_environment, standby_environment
 from pgherd.desired.pods.environment import (
     Environment,
     appended,
@@ -67,6 +67,7 @@ def _operator_environment(ctx: Context) -> Environment:
         environment.append(variable("PGVERSION", desired_version(ctx)))
     if extensions := extensions_value(ctx):
         environment.append(variable(EXTENSIONS, extensions))
+    environment += jobs_environment(ctx)
     cluster_labels = dict(sorted(kubernetes.cluster_labels.items()))
     environment += [
         variable("KUBERNETES_LABELS", compact_json(cluster_labels)),

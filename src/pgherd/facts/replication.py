@@ -1,0 +1,47 @@
+"""The primary's ties to other systems: replication slots, disabled subscriptions and scheduled jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from pgherd.facts.unknown import Unknown
+
+NO_ACCESS = Unknown("the option enable_database_access is off")
+
+
+@dataclass(frozen=True)
+class Slot:
+    """A replication slot. ``database`` and ``plugin`` are empty for a physical one."""
+
+    database: str = ""
+    plugin: str = ""
+    invalidated: bool = False
+    synchronized: bool = False
+    """True if PostgreSQL itself copies the slot to the replicas (``sync_replication_slots``)."""
+
+
+@dataclass(frozen=True)
+class DisabledSubscription:
+    """A subscription that was disabled when its data was copied or restored, and still is.
+
+    ``slot`` is the slot that it used then. ``has_slot`` is true if it names a slot now.
+    """
+
+    database: str
+    name: str
+    slot: str
+    has_slot: bool
+
+
+@dataclass(frozen=True)
+class Replication:
+    """One reading of the primary. ``slots`` omits temporary ones, and those of pgherd's upgrades and imports."""
+
+    slots: Mapping[str, Slot] = field(default_factory=dict)
+    refusals: Mapping[str, str] = field(default_factory=dict)
+    """Name of a missing slot → why PostgreSQL does not create it, and the fix."""
+    subscriptions: tuple[DisabledSubscription, ...] = ()
+    schedulers: tuple[str, ...] = ()
+    """Preloaded libraries that run scheduled jobs."""
+    runs_jobs: bool = True
