@@ -160,7 +160,7 @@ def test_a_clone_runs_pg_cron_jobs_only_on_request(pods: Pods, with_pg_cron: Pat
         link.unlink()
         link.symlink_to(with_pg_cron)
         pod.start()
-        wait(f"{pod.name} leads", pod.is_primary, pod)
+        wait(f"{pod.name} has pg_cron", lambda: pod.is_primary() and pod.sql("SELECT count(*) FROM cron.job"), pod)
         return pod
 
     def runs(pod: Pod) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from pgherd.desired.advice import backups, databases, manifest, parameters, pods
+from pgherd.desired.advice import backups, databases, manifest, parameters, pods, slots
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
@@ -13,6 +13,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     manifest.version,
     parameters.parameters,
     parameters.patroni,
+    slots.slots,
     manifest.names,
     manifest.size,
     manifest.members,

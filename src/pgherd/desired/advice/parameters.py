@@ -5,7 +5,6 @@ Patroni reports what it ignores or corrects only in its log.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 
 from pgherd.api.manifest.server import Patroni
@@ -17,7 +16,7 @@ from pgherd.desired.patroni.server_parameters import amount, parameter_fault
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
-from pgherd.fields.paths import path_of, shown
+from pgherd.fields.paths import shown
 
 OFF, ON = frozenset({"off", "false", "no", "0"}), frozenset({"on", "true", "yes", "1"})
 DAMAGE = "can damage all data when the node loses its power"
@@ -54,7 +53,6 @@ FAILSAFE_SINCE = 3
 LEAST_TTL, LEAST_LOOP_WAIT, LEAST_RETRY_TIMEOUT = 20, 1, 3
 SHORT_TTL = 10
 """Least ``ttl`` of pgherd's image (:mod:`pgherd_instance.patroni.short_lock`)."""
-_SLOT = re.compile(r"[a-z0-9_]{1,63}")
 
 
 def parameters(ctx: Context) -> Iterator[Notice]:
@@ -102,15 +100,6 @@ def patroni(ctx: Context) -> Iterator[Notice]:
     if section.failsafe_mode and 0 < major < FAILSAFE_SINCE:
         problem = f"has no effect: it needs Patroni {FAILSAFE_SINCE}, and {has}"
         yield Notice("PatroniSetting", Fault("spec.patroni.failsafe_mode", problem, "use a newer image"))
-    for name, properties in (section.slots or {}).items():
-        path = path_of(("spec", "patroni", "slots", name))
-        if not _SLOT.fullmatch(name):
-            fix = "use lower-case letters, digits and _"
-            fault = Fault(path, "is not a name of a replication slot, and is not created", fix)
-            yield Notice("SlotIgnored", fault, skips=True)
-        elif properties.get("type") == "logical" and not (properties.get("database") and properties.get("plugin")):
-            fault = Fault(path, "is not created", "a logical slot needs database and plugin")
-            yield Notice("SlotIgnored", fault, skips=True)
 
 
 def _timing(section: Patroni) -> Iterator[Notice]:
