@@ -24,7 +24,10 @@ LIMIT, LEAST = "max_replication_slots", 4
 
 def slots(ctx: Context) -> Iterator[Notice]:
     desired = desired_slots(ctx.postgresql)
+    databases = _databases(ctx) if desired else set()
     for slot in desired:
+        if slot.is_stream and slot.database not in databases:
+            continue  # the notice on the stream's database comes first
         if slot.fault is not None:
             yield Notice(REASON, slot.fault, skips=not slot.is_stream)
         elif fault := _without_effect(ctx, slot):
@@ -32,6 +35,10 @@ def slots(ctx: Context) -> Iterator[Notice]:
     if desired and not ctx.server_version:
         usable = [slot for slot in desired if slot.fault is None]
         yield from (Notice(REASON, fault) for fault in _prerequisites(ctx, usable))
+
+
+def _databases(ctx: Context) -> set[str]:
+    return {*(ctx.postgresql.spec.databases or {}), *(one.name for one in prepared_databases(ctx).databases)}
 
 
 def _without_effect(ctx: Context, slot: DesiredSlot) -> Fault | None:
@@ -50,7 +57,7 @@ def _prerequisites(ctx: Context, desired: Sequence[DesiredSlot]) -> Iterator[Fau
     spec = ctx.postgresql.spec
     parameters = spec.postgresql.parameters or {}
     is_logical = bool(spec.streams) or parameters.get("wal_level", "").strip().lower() == "logical"
-    databases = {"postgres", *(spec.databases or {}), *(one.name for one in prepared_databases(ctx).databases)}
+    databases = {"postgres", *_databases(ctx)}
     for slot in (slot for slot in desired if slot.plugin and not slot.is_stream):
         if not is_logical:
             fix = "set spec.postgresql.parameters.wal_level to logical"

@@ -72,7 +72,7 @@ def _declared(manifest: Postgresql, name: str, properties: Mapping[str, str]) ->
 
 def is_of_member(manifest: Postgresql, name: str) -> bool:
     """True if Patroni gives this name to the physical slot of a member."""
-    return bool(re.fullmatch(rf"{re.escape(manifest.key.name.replace('-', '_'))}_\d+", name))
+    return bool(re.fullmatch(rf"{re.escape(manifest.name.replace('-', '_'))}_\d+", name))
 
 
 def _logical_fault(manifest: Postgresql, name: str, path: str) -> Fault | None:
