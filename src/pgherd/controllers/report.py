@@ -29,6 +29,8 @@ from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
+steps_logger = logging.getLogger("pgherd.controllers.postgresql")
+"""Users select the steps in the JSON log by this name."""
 
 PATIENCE = 3
 _ALARMS = ("ReplicaService", "DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved")
@@ -65,7 +67,7 @@ class Reporter:
 
     def announce(self, observed: Observed, step: Step) -> None:
         """Log the start of a step, and record its event if it has one."""
-        logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
+        steps_logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
         if (message := event_of(step)) is not None:
             self.tell(observed, message)
 
