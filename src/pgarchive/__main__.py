@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pgarchive import environment
-from pgarchive.commands import backups, wal, walg
+from pgarchive.commands import backups, owner, wal, walg
 from pgarchive.errors import ArchiveError
 
 
@@ -22,6 +22,7 @@ def parser() -> argparse.ArgumentParser:
     root.add_argument("--environment", type=Path, metavar="DIR", help="read variables from its files, as envdir does")
     verbs = root.add_subparsers(metavar="VERB", required=True)
     backups.add(verbs)
+    owner.add(verbs)
     wal.add(verbs)
     walg.add(verbs)
     return root

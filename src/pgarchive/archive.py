@@ -23,8 +23,9 @@ from pgarchive.names import (
     is_history,
     is_segment,
 )
+from pgarchive.ownership.guard import open_guarded
 from pgarchive.sentinel import Backup
-from pgarchive.store import PATIENCE, Store, StoredObject, open_store
+from pgarchive.store import PATIENCE, Store, StoredObject
 from pgarchive.wal import WalArchive
 
 REQUESTS_AT_ONCE = 8
@@ -49,7 +50,7 @@ def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Ar
 
     ``patience`` is the number of seconds to retry while the store is unavailable.
     """
-    return Archive(open_store(variables, patience), codec_of(variables))
+    return Archive(open_guarded(variables, patience), codec_of(variables))
 
 
 def backups(archive: Archive) -> tuple[Backup, ...]:

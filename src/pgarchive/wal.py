@@ -22,7 +22,8 @@ from pathlib import Path
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, Timeline, history_file, is_wal_file
-from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, open_store
+from pgarchive.ownership.guard import open_guarded, require_owner
+from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
 
 logger = logging.getLogger(__name__)
 
@@ -44,6 +45,7 @@ class WalArchive:
 
         :raises Unavailable: the upload failed; try again.
         :raises ForeignContent: the archive has another file of this name.
+        :raises NotOwner: the archive belongs to another cluster.
         :raises OSError: the file cannot be read.
         """
         if not is_wal_file(file.name):
@@ -138,6 +140,10 @@ class WalArchive:
         except TimeoutError:
             raise Unavailable(f"{self} did not answer within {seconds:.0f} s") from None
 
+    def require_owner(self) -> None:
+        """Read the record of the archive's owner again. Raises NotOwner, Unavailable."""
+        require_owner(self._store, fresh=True)
+
     def has_backups(self) -> bool:
         """True if the archive has a base backup, even an unfinished one. Raises Unavailable."""
         listing = self._store.listing(BACKUP_DIRECTORY)
@@ -159,7 +165,7 @@ class WalArchive:
 
 def open_archive(variables: Mapping[str, str]) -> WalArchive:
     """Open the archive with short retries, for callers that retry themselves. Raises ConfigurationError."""
-    return WalArchive(open_store(variables, SHORT_PATIENCE), codec_of(variables))
+    return WalArchive(open_guarded(variables, SHORT_PATIENCE), codec_of(variables))
 
 
 def _pieces(file: Path) -> Iterator[memoryview]:

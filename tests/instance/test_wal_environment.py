@@ -28,6 +28,9 @@ def test_the_bucket_of_the_operator_becomes_a_complete_prefix() -> None:
         "AWS_REGION": "eu-west-1",
         "BACKUP_NUM_TO_RETAIN": "7",
         "BACKUP_SCHEDULE": "0 1 * * *",
+        "PGARCHIVE_CLUSTER": "shop/acid-shop",
+        "PGARCHIVE_CLUSTER_UID": "5d0f7b1e-8f0a-4c57-9a51-0f8a6c1c2b3d",
+        "PGARCHIVE_DATA": "/home/postgres/pgdata/pgroot/data",
         "PGPORT": "5432",
         "WALG_LOG_DESTINATION": "stderr",
     }

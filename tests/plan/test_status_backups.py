@@ -74,6 +74,22 @@ def test_a_gap_and_an_archive_that_is_switched_off() -> None:
     }
 
 
+def test_the_backups_of_another_cluster_do_not_count() -> None:
+    assert archive_conditions(
+        LEADER.but(tags={"archive": {**BACKUPS, "conflict": "it is prod's", "problem": "x"}})
+    ) == {
+        "Archiving": "False ArchiveConflict: it is prod's. Until then, WAL is discarded before it fills the volume",
+        "BackedUp": "False ArchiveConflict: it is prod's",
+    }
+
+
+def test_a_shared_archive_is_a_warning() -> None:
+    shared = {**BACKUPS, "warning": "it is shared"}
+    assert archive_conditions(LEADER.but(tags={"archive": shared}))["Archiving"] == "True ArchiveShared: it is shared"
+    failing = archive_conditions(LEADER.but(tags={"archive": {**shared, "problem": "no answer"}}))
+    assert failing["Archiving"].startswith("False NotArchived")
+
+
 def test_the_reason_of_a_full_backup_that_was_due_as_an_increment() -> None:
     member = LEADER.but(tags={"archive": {**BACKUPS, "full_because": "summarize_wal is off"}})
     assert archive_conditions(member)["BackedUp"].endswith(

@@ -4,13 +4,16 @@ By default PostgreSQL keeps all WAL and stops when the volume is full. With ``sa
 is acknowledged without being stored. That leaves a gap that no restore can cross, so a file next to the data directory
 requests a new base backup. A standby always discards WAL, because the primary has it too; its request takes effect only
 after a promotion.
+
+A cluster whose archive belongs to another one has no backup there, so its WAL is of little use. It keeps some, so that
+a prompt takeover leaves no gap, and never lets it fill the volume.
 """
 
 from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -22,6 +25,8 @@ VARIABLE = "PGARCHIVE_FULL_VOLUME"
 KEEP, SACRIFICE = "keep-archive", "sacrifice-archive"
 FULL = 0.95
 """Fraction of the volume in use at which WAL is discarded."""
+REFUSED_SHARE, REFUSED_FULL = 0.1, 0.8
+"""Fractions of the volume: the most that refused WAL may take, and the use at which it is discarded."""
 STATE = "archiver"
 """Directory next to the data directory, for prefetched WAL and the backup request."""
 BACKUP_REQUEST = "backup-wanted"
@@ -52,9 +57,23 @@ class Volume:
         usable = volume.f_blocks - volume.f_bfree + volume.f_bavail
         return volume.f_bavail <= (1 - self.full) * usable
 
+    def has_room_for_refused(self, waiting: Sequence[str]) -> bool:
+        """True if these files of ``pg_wal`` may stay although the archive belongs to another cluster."""
+        wal = self.data / "pg_wal"
+        volume = os.statvfs(wal)
+        usable = volume.f_blocks - volume.f_bfree + volume.f_bavail
+        # All segments have one size, and they come last.
+        size = len(waiting) * (wal / waiting[-1]).stat().st_size if waiting else 0
+        return size <= REFUSED_SHARE * usable * volume.f_frsize and volume.f_bavail > (1 - REFUSED_FULL) * usable
+
     def give_up(self, name: str, reason: object) -> None:
         """Record durably that this file is acknowledged without being archived, and request a base backup."""
         request_backup(self.data, f"{name} was given up, because the volume is nearly full: {reason}")
+
+    def give_up_refused(self, name: str) -> None:
+        """Like ``give_up``. A conflict can last for months, so only its first file is recorded."""
+        if not (self.data.parent / STATE / BACKUP_REQUEST).exists():
+            request_backup(self.data, f"WAL from {name} on was given up, because the archive is another cluster's")
 
 
 def request_backup(data: Path, reason: str) -> None:

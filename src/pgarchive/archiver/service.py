@@ -18,6 +18,7 @@ from pgarchive.archiver.sender import AHEAD, Sender
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Unavailable
+from pgarchive.ownership.guard import NotOwner
 from pgarchive.wal import WalArchive, open_archive
 
 logger = logging.getLogger(__name__)
@@ -61,6 +62,17 @@ def reporting(data: Path) -> Iterator[None]:
     trouble.end(data)
 
 
+@contextlib.contextmanager
+def _bounding_refused(volume: Volume, directory: WalDirectory, name: str) -> Iterator[None]:
+    """Give up a file that another cluster's archive refuses, if too many are waiting."""
+    try:
+        yield
+    except NotOwner:
+        if volume.has_room_for_refused(directory.waiting()):
+            raise
+        volume.give_up_refused(name)
+
+
 IDLE = 300.0
 """Seconds without a fetch after which the server is assumed to stream, and prefetched files are removed."""
 
@@ -90,7 +102,7 @@ class Service:
             self._volume.give_up(name, "the store takes WAL more slowly than it is written")
             return
         try:
-            with reporting(self._data):
+            with _bounding_refused(self._volume, self._directory, name), reporting(self._data):
                 if not is_settled(self._archive, self._directory, name):
                     self._sender.push(name)
         except Unavailable as error:
@@ -100,18 +112,19 @@ class Service:
             self._volume.give_up(name, error)
 
     def check(self) -> None:
-        """Remove unused prefetched files and probe the archive.
+        """Remove unused prefetched files and probe the archive and its owner.
 
         An idle server may write no WAL for half an hour, so an outage would otherwise go unnoticed.
         """
         if time.monotonic() > self._fetched + IDLE:
             self._loader.clear()
-        if (
-            (self._data / "postmaster.pid").exists()
-            and not self._directory.is_standby()
-            and not self._directory.waiting()
-        ):
-            with contextlib.suppress(ArchiveError, OSError), reporting(self._data):
+        if not (self._data / "postmaster.pid").exists():
+            return
+        is_idle_primary = not self._directory.is_standby() and not self._directory.waiting()
+        report = reporting(self._data) if is_idle_primary else contextlib.nullcontext()
+        with contextlib.suppress(ArchiveError, OSError), report:
+            self._archive.require_owner()
+            if is_idle_primary:
                 self._archive.has_backups()
 
     def fetch(self, name: str, target: Path, *, patiently: bool) -> None:
@@ -138,7 +151,7 @@ def push_one(file: Path, variables: Mapping[str, str]) -> None:
     data = file.absolute().parent.parent
     volume: Volume | None = None
     try:
-        with reporting(data):
+        with _bounding_refused(Volume(data, may_give_up=False), WalDirectory(data, ""), file.name), reporting(data):
             volume = Volume.of(data, variables)
             archive = open_archive(variables)
             if not is_settled(archive, WalDirectory(data, str(archive)), file.name):

@@ -7,6 +7,7 @@ must not overwrite. Then the directory is synced. Files left by a killed writer 
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import tempfile
 import time
@@ -14,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive.errors import AlreadyStored, Missing, Unavailable
+from pgarchive.errors import AlreadyStored, Missing, Refused, Unavailable
 from pgarchive.store import CHUNK, Listing, StoredObject
 
 INCOMING = ".incoming"
@@ -112,6 +113,10 @@ class DirectoryStore:
 
     def delete(self, names: Iterable[str]) -> None:
         for name in names:
+            # Object stores also refuse to delete a missing object.
+            directory = next(parent for parent in (self._root / name).parents if parent.is_dir())
+            if not os.access(directory, os.W_OK):
+                raise Refused(f"{name} in {self}: {directory} is not writable")
             with self._errors(name), contextlib.suppress(FileNotFoundError):
                 os.unlink(self._root / name)
                 # Object stores have no empty directories. Here one would look like an empty backup.
@@ -146,7 +151,8 @@ class DirectoryStore:
         except FileExistsError:
             raise
         except OSError as error:
-            raise Unavailable(f"{name} in {self}: {error.strerror}") from None
+            kind = Refused if error.errno in (errno.EACCES, errno.EROFS) else Unavailable
+            raise kind(f"{name} in {self}: {error.strerror}") from None
 
 
 def _write_all(descriptor: int, piece: bytes) -> None:

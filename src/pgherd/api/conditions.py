@@ -104,6 +104,8 @@ class Reason(StrEnum):
     NOT_ARCHIVED = "NotArchived"
     RESTORABLE = "Restorable"
     ARCHIVE_OFF = "ArchiveOff"
+    ARCHIVE_CONFLICT = "ArchiveConflict"
+    ARCHIVE_SHARED = "ArchiveShared"
     NO_BACKUP = "NoBackup"
     BACKUP_FAILED = "BackupFailed"
     PROVED = "Proved"
@@ -186,6 +188,8 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.ARCHIVED: "the primary's WAL reaches the archive",
         Reason.NOT_ARCHIVED: "archiving fails; the message says why, and when the volume will be full",
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so nothing is archived",
+        Reason.ARCHIVE_CONFLICT: "the archive belongs to another cluster, so nothing is archived",
+        Reason.ARCHIVE_SHARED: "WAL reaches the archive, but another cluster can write there too",
         Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.BACKED_UP: {
@@ -193,6 +197,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.NO_BACKUP: "the first base backup is not finished",
         Reason.BACKUP_FAILED: "the last base backup failed",
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so no base backup is taken",
+        Reason.ARCHIVE_CONFLICT: "the archive belongs to another cluster, so no base backup is taken",
         Reason.UNKNOWN: "Patroni is unreachable",
     },
     ConditionType.BACKUP_PROVED: {

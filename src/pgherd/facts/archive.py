@@ -46,6 +46,10 @@ class Archive:
     """Time since which archiving has failed."""
     full: str = ""
     """Predicted time at which the primary's volume fills up if archiving keeps failing."""
+    conflict: str = ""
+    """Reason and fix if the archive belongs to another cluster."""
+    warning: str = ""
+    """Reason and fix if another cluster can write to the archive too."""
 
 
 def archive_of(members: Iterable[Member]) -> Archive | None:
@@ -75,6 +79,8 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         problem=_text(leader, "problem"),
         failing=_text(leader, "failing"),
         full=_text(leader, "full"),
+        conflict=_text(leader, "conflict"),
+        warning=_text(leader, "warning"),
     )
 
 

@@ -18,6 +18,7 @@ from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
+DISCARDED = "Until then, WAL is discarded before it fills the volume"
 StoredStatus = Mapping[str, Any]
 """The status currently stored in the resource."""
 
@@ -46,6 +47,10 @@ def _archiving(archive: Archive, volume: str) -> DerivedCondition:
     kind = ConditionType.ARCHIVING
     if archive.off:
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, OFF)
+    if archive.conflict:
+        return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, f"{archive.conflict}. {DISCARDED}")
+    if archive.warning and not archive.problem:
+        return DerivedCondition(kind, True, Reason.ARCHIVE_SHARED, archive.warning)
     if not archive.problem:
         return DerivedCondition(kind, True, Reason.ARCHIVED)
     full = f"; {volume} will be full at about {archive.full}" if archive.full else ""
@@ -59,6 +64,8 @@ def _backed_up(archive: Archive) -> DerivedCondition:
     if archive.off:
         message = f"{OFF}, and no base backup is taken"
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, "; ".join(filter(None, (message, restorable))))
+    if archive.conflict:
+        return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, archive.conflict)
     if archive.unsaved:
         message = "; ".join(filter(None, (archive.unsaved, restorable)))
         return DerivedCondition(kind, False, Reason.BACKUP_FAILED, message)

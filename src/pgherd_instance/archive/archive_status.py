@@ -10,6 +10,8 @@
     true if ``archive_mode`` is off
 ``problem``, ``failing``, ``full``
     why WAL archiving fails, since when, and when the volume will be full
+``conflict``, ``warning``
+    why the archive refuses this cluster, or why another cluster can write there too
 ``full_because``
     why the newest base backup is full although an incremental one was due
 ``settings``
@@ -41,6 +43,7 @@ from pgarchive.archiver import trouble
 from pgarchive.archiver.disk import BACKUP_REQUEST, STATE
 from pgarchive.choose import all_windows
 from pgarchive.contents import Contents
+from pgarchive.ownership.notes import read_verdict
 from pgarchive.progress import listening
 from pgherd_instance.server import connection
 
@@ -66,7 +69,7 @@ def read(data: Path) -> dict[str, Any]:
     request = requested(data)
     pending = bool(request) or (data.parent / STATE / BACKUP_REQUEST).exists()
     facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": pending, "requested": request, "off": switched_off}
-    return {**_backups(data), **{key: value for key, value in facts.items() if value}}
+    return {**_backups(data), **read_verdict(data), **{key: value for key, value in facts.items() if value}}
 
 
 def awaits_first_attempt(data: Path) -> bool:

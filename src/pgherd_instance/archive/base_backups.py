@@ -37,6 +37,7 @@ from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
+from pgarchive.ownership.guard import NotOwner, require_owner
 from pgherd_instance.archive import archive_status, continuity, returns
 from pgherd_instance.archive.backup_attempts import Delayed, attempt
 from pgherd_instance.config.environment import is_on
@@ -117,8 +118,9 @@ def main(arguments: Sequence[str]) -> int:
             next_check, waiting = delay.retry, {"", request}
         except (ArchiveError, OSError) as error:
             logger.error("base backup failed: %s", error)
-            if isinstance(error, server.ServerError) and archive_status.awaits_first_attempt(data):
-                # A restart or a promotion may have interrupted the backup.
+            # A restart or a promotion may have interrupted the backup, and a takeover of the archive ends a conflict.
+            is_interrupted = isinstance(error, server.ServerError) and archive_status.awaits_first_attempt(data)
+            if is_interrupted or isinstance(error, NotOwner):
                 next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
         if archive_status.requested(data) not in waiting or (status == 0 and (data.parent / PENDING).exists()):
@@ -137,6 +139,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     """
     members = cluster_members()
     archive = open_archive(variables)
+    require_owner(archive.store)
     settings = settings_of(variables)
     try:
         unarchived, is_checked = continuity.unarchived_wal(connection.data()), True

@@ -1,7 +1,8 @@
 """``read-archive``: list a cluster's archives from a pod that has a member's variables but runs no server.
 
 The last line of output is JSON with one entry per archive, newest data first. ``--deleted`` lists the archives of all
-clusters that ever had this name; each ``uid`` has its own.
+clusters that ever had this name; each ``uid`` has its own. ``owner`` is the recorded cluster or null, and
+``foreign`` is true if the record does not name this pod's namespace and name.
 """
 
 from __future__ import annotations
@@ -18,7 +19,8 @@ from typing import Any
 
 from pgarchive.archive import open_archive
 from pgarchive.commands import backups
-from pgarchive.errors import ArchiveError
+from pgarchive.errors import ArchiveError, Damaged, Refused
+from pgarchive.ownership import record
 from pgarchive.store import open_store
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
@@ -40,8 +42,8 @@ def main(arguments: Sequence[str]) -> int:
     if os.geteuid() == 0 and environment.paths.root is None:
         user.drop_root(environment.paths, COMMAND)
     try:
-        uids = tuple(_uids(environment)) if options.deleted else (environment.variables.get(UID, "").strip("/"),)
-        found = [content for uid in uids for content in _contents(environment, uid)]
+        suffixes = _suffixes(environment) if options.deleted else [environment.variables.get(UID, "")]
+        found = [content for suffix in suffixes for content in _contents(environment, suffix)]
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     sys.stdout.write(f"\n{json.dumps(sorted(found, key=newest, reverse=True))}\n")
@@ -54,9 +56,9 @@ def newest(content: Mapping[str, Any]) -> datetime:
     return max(map(datetime.fromisoformat, ends))
 
 
-def _contents(environment: Environment, uid: str) -> Iterator[Mapping[str, Any]]:
+def _contents(environment: Environment, suffix: str) -> Iterator[Mapping[str, Any]]:
     """Yield one entry for each major version that has a base backup."""
-    given = {**environment.variables, **({UID: f"/{uid}"} if uid else {})}
+    given = {**environment.variables, UID: suffix}
     environment, seen = replace(environment, variables=given), set()
     for major in machine.installations(environment.paths):
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
@@ -69,19 +71,39 @@ def _contents(environment: Environment, uid: str) -> Iterator[Mapping[str, Any]]
         seen.add(place)
         archive = open_archive(variables)
         if found := backups.described(archive):
-            yield {"uid": uid, "major": major, "backups": found, "windows": backups.limits(archive)}
+            content = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": backups.limits(archive)}
+            yield {**content, **_ownership(environment, variables), "location": _location(environment, variables)}
 
 
-def _uids(environment: Environment) -> Iterator[str]:
-    """Yield the uids of all clusters that had this name, from the archive's directory names."""
+def _ownership(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
+    root = open_store(record.without_version(variables))
+    try:
+        stored = record.read(root)
+    except (Refused, Damaged):
+        stored = None
+    if stored is None:
+        return {"owner": None, "foreign": False}
+    writers = (stored.owner, *record.sharers(root, stored))
+    return {"owner": stored.owner.document, "foreign": wal_environment.cluster(environment) not in writers}
+
+
+def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
+    name = next(name for name in variables if name.endswith("_PREFIX"))
+    return {"variable": name, "prefix": variables[name], "fixed": variables[name] in environment.variables.values()}
+
+
+def _suffixes(environment: Environment) -> Iterator[str]:
+    """Yield the suffixes of all paths that clusters of this name may have used, from the archive's directory names."""
     marked = {**environment.variables, UID: "/"}
     variables = wal_environment.variables(replace(environment, variables=marked), wal_environment.OWN, "")
     name = next((name for name in variables if name.endswith("_PREFIX")), "")
     above, found, _ = variables.get(name, "").partition("//wal/")
     if not found:
-        raise InstanceError("cannot list by uid: all clusters of this name share one archive location")
+        # A fixed prefix.
+        yield ""
+        return
     above_all = {**variables, name: above}
     if not wal_environment.has_directory(above_all):
         return
     for directory in open_store(above_all).listing("").directories:
-        yield directory.strip("/")
+        yield "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Impossible, Target, choose
 from pgarchive.errors import ArchiveError
+from pgarchive.ownership.record import without_version as without_version
 from pgherd_instance.config import wal_environment
 from pgherd_instance.server import connection
 
@@ -23,14 +24,6 @@ def directories(variables: Mapping[str, str], majors: Iterable[int]) -> Iterator
         if _PREFIX.fullmatch(name) and prefix.rstrip("/").endswith("/wal"):
             versions = ({**variables, name: f"{prefix.rstrip('/')}/{major}"} for major in majors)
             yield from filter(wal_environment.has_directory, versions)
-
-
-def without_version(variables: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the variables for the parent of a version's directory."""
-    return {
-        name: re.sub(r"(?<=/wal)/\d+/?$", "", value) if _PREFIX.fullmatch(name) else value
-        for name, value in variables.items()
-    }
 
 
 def newer_at(variables: Mapping[str, str], target: Target) -> int:

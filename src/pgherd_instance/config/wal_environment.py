@@ -22,6 +22,7 @@ from pathlib import Path
 
 from pgarchive.location import ENDPOINTS
 from pgarchive.numbers import DEFAULT_SCHEDULE, NUMBERS
+from pgarchive.ownership import guard, record
 from pgherd_instance.config.environment import Environment, is_on
 
 OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
@@ -36,12 +37,16 @@ _BUCKETS = {
     "AZ": ("azure", ("WAL_AZ_CONTAINER",)),
 }
 """Kind of store → (scheme, variables that name its bucket), in order of precedence."""
+_PREFIXES = (*(f"WALG_{kind}_PREFIX" for kind in _BUCKETS), "WALG_FILE_PREFIX")
 ON_THIS_MACHINE = "on-this-machine"
 """This bucket name stands for the directory in ``PGHERD_BUCKETS``. A cluster on one machine can thus be archived and
 cloned with the same manifests and settings as with an object store."""
 BUCKETS_DIRECTORY = "PGHERD_BUCKETS"
 ARCHIVED = "PGHERD_ARCHIVE"
 """``false`` disables the cluster's own archive, regardless of other variables."""
+SOURCE_NAMESPACE = "PGHERD_SOURCE_NAMESPACE"
+"""Set if only a name selects a clone's source: the namespace that the archive's owner must have."""
+_UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 FILES = (
     "WALG_S3_CA_CERT_FILE", "GOOGLE_APPLICATION_CREDENTIALS", "GOOGLE_SERVICE_ACCOUNT", "AWS_WEB_IDENTITY_TOKEN_FILE",
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "AZURE_FEDERATED_TOKEN_FILE", "WALG_LIBSODIUM_KEY_PATH",
@@ -86,6 +91,7 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     if not location:
         return {}
     name, prefix = location
+    is_by_name = prefix not in given.values() and not given.get("WAL_BUCKET_SCOPE_SUFFIX")
     if archive != OWN and _is_in_own_bucket(environment, prefix, version):
         given = {**_inherited(own, given), **given}
     found = {key: value for key, value in given.items() if _PASSED_ON.fullmatch(key) and value}
@@ -93,12 +99,36 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     found |= {file: str(environment.paths.real(found[file])) for file in FILES if found.get(file, "").startswith("/")}
     if name == "WALG_S3_PREFIX":
         found |= _s3(found, prefix)
+    if archive == CLONE and is_by_name:
+        found[SOURCE_NAMESPACE] = environment.namespace
     if archive == OWN:
+        found |= _identity(environment)
         found["BACKUP_SCHEDULE"] = given.get("BACKUP_SCHEDULE") or DEFAULT_SCHEDULE
         found["BACKUP_NUM_TO_RETAIN"] = (
             given.get("BACKUP_NUM_TO_RETAIN") or f"{NUMBERS['BACKUP_NUM_TO_RETAIN'].default}"
         )
     return {**found, "PGPORT": str(environment.port), "WALG_LOG_DESTINATION": "stderr"}
+
+
+def cluster(environment: Environment) -> record.Cluster:
+    """Return this pod's cluster. Its uid is known if the operator has put it into the archive's path."""
+    uid = uid_in(environment.variables.get("WAL_BUCKET_SCOPE_SUFFIX", ""))
+    return record.Cluster(environment.namespace, environment.scope, uid)
+
+
+def uid_in(suffix: str) -> str:
+    """Return the uid that this suffix of a path consists of, or ''."""
+    return suffix.strip("/") if _UID.fullmatch(suffix.strip("/")) else ""
+
+
+def _identity(environment: Environment) -> dict[str, str]:
+    """Return the variables with which ``pgarchive`` checks the archive's owner."""
+    own = cluster(environment)
+    return {
+        record.CLUSTER: str(own),
+        guard.DATA: str(environment.paths.data),
+        **({record.UID: own.uid} if own.uid else {}),
+    }
 
 
 def has_directory(variables: Mapping[str, str]) -> bool:
@@ -127,7 +157,11 @@ def _inherited(own: Mapping[str, str], given: Mapping[str, str]) -> Mapping[str,
 
 def _is_in_own_bucket(environment: Environment, prefix: str, version: str) -> bool:
     own = _location(environment, _given(environment.variables, OWN), OWN, version)
-    return own is not None and "://" in prefix and own[1].split("/")[:3] == prefix.split("/")[:3]
+    if own is None:
+        return False
+    # `pgherd restore` gives a copy the directory SOURCE-NAMESPACE-NAME.
+    is_copy = own[1].startswith(f"{prefix.rstrip('/')}-")
+    return own[1].split("/")[:3] == prefix.split("/")[:3] if "://" in prefix else is_copy
 
 
 def _given(variables: Mapping[str, str], archive: str) -> Mapping[str, str]:
@@ -139,6 +173,10 @@ def _given(variables: Mapping[str, str], archive: str) -> Mapping[str, str]:
 
 def _location(environment: Environment, given: Mapping[str, str], archive: str, version: str) -> tuple[str, str] | None:
     """Return the name and value of a variable such as ``WALG_S3_PREFIX``. An explicit prefix overrides a bucket."""
+    explicit = (name for name in _PREFIXES if given.get(name))
+    if archive == CLONE and (name := next(explicit, "")):
+        # The operator names its own bucket for every clone, also if the source is in another kind of store.
+        return name, given[name]
     for kind, (scheme, buckets) in _BUCKETS.items():
         name = f"WALG_{kind}_PREFIX"
         prefix = given.get(name) or (given.get("WALG_GCS_PREFIX") if kind == "GS" else "")

@@ -25,6 +25,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgherd_instance.archive import versions
+from pgherd_instance.archive.clone_source import refuse_other_namespace
 from pgherd_instance.data import basebackup, copy_progress
 from pgherd_instance.data.copied_data import Copy
 from pgherd_instance.data.replay import reporting_progress
@@ -99,6 +100,7 @@ def from_archive(arguments: Sequence[str]) -> int:
     )
     try:
         given = environment.enter(options.environment)
+        refuse_other_namespace(given)
         _refuse_newer_version(given, target)
         variables, archive, choice, limit = _find(given, target)
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)

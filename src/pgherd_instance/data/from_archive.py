@@ -19,6 +19,7 @@ from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
+from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgherd_instance.data import copy_progress, new_data
 
@@ -53,7 +54,11 @@ def main(arguments: Sequence[str]) -> int:
     try:
         variables = environment.enter(options.environment)
         # If the leader can be copied instead, do not wait for the end of an archive outage.
-        contents = read_contents(open_archive(variables, SHORT_PATIENCE if leader else PATIENCE))
+        archive = open_archive(variables, SHORT_PATIENCE if leader else PATIENCE)
+        if leader and not is_own(archive.store):
+            logger.info("not restoring from the archive: it is not recorded as this cluster's")
+            return 1
+        contents = read_contents(archive)
         choice = choose(contents, Target(timeline=leader.timeline if leader else None))
         reason = choice.reason if isinstance(choice, Impossible) else ""
         if leader and isinstance(choice, Choice):

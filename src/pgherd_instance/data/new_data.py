@@ -13,6 +13,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+from pgarchive.ownership import notes
 from pgherd_instance.data import tablespaces
 from pgherd_instance.upgrade import journal
 
@@ -23,7 +24,9 @@ def staging(data: Path) -> Path:
 
 
 def complete(data: Path) -> None:
-    """Replace the empty data directory with the staging directory."""
+    """Replace the empty data directory with the staging directory, and note if it begins a new cluster."""
+    if bootstrap_marker(data).exists():
+        notes.note_new_data(staging(data))
     staging(data).rename(data)
     journal.sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)

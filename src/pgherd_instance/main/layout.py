@@ -19,6 +19,7 @@ import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
 from pgherd_instance import bootstrap, whole_files
+from pgherd_instance.archive import own_archive
 from pgherd_instance.config import archive_settings, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
@@ -131,10 +132,7 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
         if found:
             wal_environment.write(wal_environment.directory(environment, archive), found)
     own = wal_environment.variables(environment, OWN, major)
-    buckets, place = environment.variables.get(wal_environment.BUCKETS_DIRECTORY), own.get("WALG_FILE_PREFIX", "")
-    # Never create the root of all archives: it may be an unmounted volume.
-    if buckets and place.startswith(buckets) and Path(buckets).is_dir():
-        Path(place).mkdir(mode=0o700, parents=True, exist_ok=True)
+    own_archive.prepare(environment, major)
     if environment.clone_method == "CLONE_WITH_BASEBACKUP":
         _write_clone_pgpass(environment)
     if not own:

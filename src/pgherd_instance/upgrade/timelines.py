@@ -24,6 +24,7 @@ from pgarchive.archiver.disk import request_backup
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
 from pgarchive.names import BACKUP_DIRECTORY, Segment, history_file, parse_lsn
+from pgarchive.ownership.guard import is_own
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse, with_secret_files
@@ -50,22 +51,20 @@ ISOLATED = (
 def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) -> int:
     """Return the first timeline for new data of this major version, or 0 if the archive is absent or empty.
 
-    ``restored_from`` has the variables of the source archive. If that is the cluster's own, the result is 0: PostgreSQL
-    has already chosen an unused timeline there, and the history continues.
+    ``restored_from`` has the variables of the source archive. If the cluster owns that archive, the result is 0:
+    PostgreSQL has already chosen an unused timeline there, and the history continues.
 
     If the archive is unreachable, the number is derived from the date. It exceeds all numbers chosen in other ways, and
     fits in the 31 bits that PostgreSQL displays.
     """
     variables = _variables(major)
-    if (
-        not variables
-        or not wal_environment.has_directory(variables)
-        or _location(variables) == _location(restored_from)
-    ):
+    if not variables or not wal_environment.has_directory(variables):
         return 0
     try:
         archive = open_archive(variables)
         archive.wal.require_answer(TIMEOUT)
+        if _location(variables) == _location(restored_from) and is_own(archive.store):
+            return 0
         taken = newest(archive)
     except ArchiveError as error:
         logger.warning("cannot read the archive, so the new data starts on a timeline far above all others: %s", error)

@@ -1,0 +1,99 @@
+"""Decides what a cluster is to an archive whose record does not name it.
+
+Content alone cannot decide. A copy has its source's system identifier and a new timeline, just like the source after a
+failover. So the data's origin (``notes``) must agree with the content.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime, timedelta
+from itertools import islice
+from pathlib import Path
+
+from pgarchive.archive import Archive, backups
+from pgarchive.codec import codec_of, split_name
+from pgarchive.data_directory import CONTROL
+from pgarchive.errors import Damaged, Missing
+from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, is_segment
+from pgarchive.ownership import notes
+from pgarchive.ownership.guard import Standing
+from pgarchive.ownership.record import Cluster, without_version
+from pgarchive.store import SHORT_PATIENCE, Store, open_store
+from pgarchive.wal import system_identifier
+
+ABANDONED_AFTER = timedelta(hours=26)
+"""An idle cluster may write no WAL, but it takes a base backup every day."""
+FILES_TO_SEGMENT = 8
+"""Number of a timeline's first files among which a complete segment is expected."""
+
+
+def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: Store) -> Standing:
+    """Compare the data directory with the archives of all versions below ``root``. Raises Unavailable."""
+    try:
+        with (data / CONTROL).open("rb") as control:
+            identifier = int.from_bytes(control.read(8), "little")
+    except FileNotFoundError:
+        return Standing.UNDECIDED
+    used = [archive for archive in _archives(variables, root) if _has_content(archive.store)]
+    if not used:
+        return Standing.FIRST
+    if notes.predates_records(data, cluster, str(root)) and any(_has_wal_of(archive, identifier) for archive in used):
+        return Standing.WRITER
+    # Spilo's default path names both parts, so its content is from before this cluster was recreated.
+    is_named = str(root).endswith(f"/spilo/{cluster.namespace}-{cluster.name}/wal")
+    return Standing.FIRST if is_named or _is_abandoned_by(cluster, used) else Standing.NEWCOMER
+
+
+def _archives(variables: Mapping[str, str], root: Store) -> Iterator[Archive]:
+    """Yield the archive in ``root`` and those of its versions."""
+    codec, above = codec_of(variables), without_version(variables)
+    versions = [name.strip("/") for name in root.listing("").directories if name.strip("/").isdecimal()]
+    yield Archive(root, codec)
+    for version in versions if str(root).endswith("/wal") else ():
+        below = {name: f"{value.rstrip('/')}/{version}" for name, value in above.items() if name.endswith("_PREFIX")}
+        yield Archive(open_store({**above, **below}, SHORT_PATIENCE), codec)
+
+
+def _has_content(store: Store) -> bool:
+    return any(next(store.tree(directory), None) for directory in (BACKUP_DIRECTORY, WAL_DIRECTORY))
+
+
+def _has_wal_of(archive: Archive, identifier: int) -> bool:
+    """True if a backup or a timeline has this system identifier, or if that cannot be read."""
+    try:
+        # WAL-E does not store the identifier of a backup.
+        return any(backup.system_identifier in (0, identifier) for backup in backups(archive)) or any(
+            system_identifier(next(archive.codec.decode(name, archive.store.read(name)), b"")) == identifier
+            for name in _first_segments(archive.store)
+        )
+    except (Damaged, Missing):
+        # The pod may have only a public key. Stopping a cluster that archives today would be worse.
+        return True
+
+
+def _first_segments(store: Store) -> Iterator[str]:
+    """Yield the object of each timeline's first segment, with one request for each timeline."""
+    after = ""
+    while names := [stored.name for stored in islice(store.tree(WAL_DIRECTORY, after), FILES_TO_SEGMENT)]:
+        timeline = names[0][: len(WAL_DIRECTORY) + 9]
+        segments = (name for name in names if is_segment(split_name(name.rpartition("/")[2])[0]))
+        yield from islice((name for name in segments if name.startswith(timeline)), 1)
+        after = f"{timeline}~"
+
+
+def _is_abandoned_by(cluster: Cluster, archives: Sequence[Archive]) -> bool:
+    """True if a cluster of this name took the last backup, and nothing has been written for a day.
+
+    Backups name their pod, but not its namespace. While that pod's cluster may be running, it could be another team's.
+    """
+    stored = [backup for archive in archives for backup in backups(archive)]
+    newest, limit = max(stored, key=lambda backup: backup.finished, default=None), datetime.now(UTC) - ABANDONED_AFTER
+    if (
+        newest is None
+        or newest.finished > limit
+        or not re.fullmatch(rf"{re.escape(cluster.name)}-\d+", newest.hostname)
+    ):
+        return False
+    return all(file.modified < limit for archive in archives for file in archive.store.tree(WAL_DIRECTORY))

@@ -1,0 +1,82 @@
+"""Local files about the ownership of the archive.
+
+The *origin* is a file in the data directory, so replicas get it with their copy. It answers whether this data may have
+written to an archive before archives had records:
+
+* no file: the data is older than records, and no program that knows them has started it yet;
+* a cluster and a location: the data is older, and was configured with this archive when such a program first saw it;
+* empty: the data is new, or a copy of another cluster's.
+
+The *verdict* is a file next to the data directory. It exists while there is something to report.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from contextlib import suppress
+from pathlib import Path
+
+from pgarchive.archiver.disk import STATE
+from pgarchive.ownership.record import Cluster
+
+ORIGIN, VERDICT = "pgarchive.origin", "ownership.json"
+_CLUSTER_NAME = re.compile(r"^cluster_name = '(.*)'$", re.MULTILINE)
+
+
+def note_new_data(data: Path) -> None:
+    """Record that a new cluster begins with this data."""
+    _write(data / ORIGIN, "")
+
+
+def note_existing_data(data: Path, cluster: Cluster, location: str) -> None:
+    """Record the archive of data without an origin. Call this before Patroni rewrites ``cluster_name``."""
+    if not (data / "PG_VERSION").exists() or (data / ORIGIN).exists():
+        return
+    try:
+        names = _CLUSTER_NAME.findall((data / "postgresql.conf").read_text(errors="replace"))
+    except FileNotFoundError:
+        names = []
+    is_copied_volume = bool(names) and cluster.name not in names
+    _write(data / ORIGIN, "" if is_copied_volume else _origin(cluster, location))
+
+
+def predates_records(data: Path, cluster: Cluster, location: str) -> bool:
+    """True if this cluster may have written this data's WAL to the location before archives had records."""
+    try:
+        return (data / ORIGIN).read_text() == _origin(cluster, location)
+    except FileNotFoundError:
+        return True
+
+
+def _origin(cluster: Cluster, location: str) -> str:
+    return f"{cluster}\n{location}\n"
+
+
+def note_verdict(data: Path, verdict: dict[str, str]) -> None:
+    """Store ``conflict`` or ``warning`` for the status. A full volume must not stop archiving, so it never fails."""
+    file = data.parent / STATE / VERDICT
+    with suppress(OSError):
+        if not verdict:
+            file.unlink(missing_ok=True)
+        elif verdict != read_verdict(data):
+            file.parent.mkdir(exist_ok=True)
+            _write(file, json.dumps(verdict))
+
+
+def read_verdict(data: Path) -> dict[str, str]:
+    """Return the last verdict; empty if the cluster is the archive's only writer."""
+    try:
+        return dict(json.loads((data.parent / STATE / VERDICT).read_text()))
+    except (OSError, ValueError):
+        return {}
+
+
+def _write(file: Path, text: str) -> None:
+    unfinished = file.with_name(f"{file.name}.{os.getpid()}")
+    with unfinished.open("w") as stream:
+        stream.write(text)
+        stream.flush()
+        os.fsync(stream.fileno())
+    unfinished.rename(file)
