@@ -24,6 +24,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 
 from pgarchive.compression import METHODS, compress
+from pgarchive.ownership.record import Cluster
 from pgarchive.store import CHUNK, Store
 from pgherd_instance.dumps import dump_store
 from pgherd_instance.errors import InstanceError
@@ -71,11 +72,14 @@ def by_database(host: str, store: Store, timestamp: int, jobs: int) -> list[Stor
         return files + [result.result() for result in dumped]
 
 
-def describe(store: Store, timestamp: int, host: str, files: Sequence[StoredFile]) -> None:
+def describe(
+    store: Store, timestamp: int, host: str, files: Sequence[StoredFile], owner: Cluster | None = None
+) -> None:
     """Write the manifest, which completes the dump."""
     first = files[0]
     facts = {
         "dump": first.name if len(files) == 1 else f"{timestamp}/",
+        **({"cluster": owner.document} if owner else {}),
         "host": host,
         "started": timestamp,
         "finished": int(time.time()),

@@ -21,7 +21,7 @@ import yaml
 from pgarchive.errors import ArchiveError
 from pgarchive.numbers import number, seconds
 from pgarchive.store import Store
-from pgherd_instance.dumps import dump_files, dump_restore, dump_store
+from pgherd_instance.dumps import dump_files, dump_owners, dump_restore, dump_store
 from pgherd_instance.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -43,10 +43,11 @@ def main(_: Sequence[str]) -> int:
         if desired := environment.get("LOGICAL_BACKUP_RESTORE"):
             _restore(environment, store, desired)
             return 0
-        timestamp = _dump(environment, store)
-        for old in dump_store.outdated(
-            environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", ""), dump_store.timestamps(store)
-        ):
+        cluster = dump_owners.cluster_of(environment)
+        with dump_owners.reserved(store, cluster, int(time.time())) as timestamp:
+            _dump(environment, store, timestamp)
+        retention = environment.get("LOGICAL_BACKUP_S3_RETENTION_TIME", "")
+        for old in dump_owners.Dumps.read(store, cluster).outdated(retention):
             dump_store.remove(store, old)
             logger.info("%d: expired and deleted", old)
         dump_store.remove_unfinished(store, timestamp)
@@ -63,15 +64,17 @@ def _restore(environment: Mapping[str, str], store: Store, desired: str) -> None
         raise InstanceError(f"cluster {cluster} has no primary to restore into")
     host = str(primaries[0]["status"]["podIP"])
     await_server(environment, host)
+    if desired == dump_restore.LATEST:
+        desired = str(dump_owners.Dumps.read(store, dump_owners.cluster_of(environment)).latest() or desired)
     dump_restore.restore(store, desired, host)
 
 
-def _dump(environment: Mapping[str, str], store: Store) -> int:
-    """Take a dump and return its timestamp.
+def _dump(environment: Mapping[str, str], store: Store, timestamp: int) -> None:
+    """Take a dump.
 
     A replica may cancel a long dump because of a recovery conflict, so a failed dump is retried on the next source.
     """
-    timestamp, hosts = int(time.time()), sources(environment, pods(environment))[:2]
+    hosts = sources(environment, pods(environment))[:2]
     for host in hosts:
         await_server(environment, host)
         try:
@@ -84,10 +87,9 @@ def _dump(environment: Mapping[str, str], store: Store) -> int:
                 raise
             logger.warning("%s; trying %s", error, hosts[-1])
             continue
-        dump_files.describe(store, timestamp, host, files)
+        dump_files.describe(store, timestamp, host, files, dump_owners.cluster_of(environment))
         logger.info("%d in %s: %d bytes, from %s", timestamp, store, sum(file.size for file in files), host)
         break
-    return timestamp
 
 
 def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
