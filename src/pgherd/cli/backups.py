@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC
 from typing import Any
 
+import yaml
+
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, conditions_of
-from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content, archives_of_deleted
+from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content
+from pgherd.client.recovery.deleted import FoundArchive, Owner, archives_of_name
+from pgherd.client.recovery.location import clone_sections
 from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
@@ -35,21 +40,37 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
 
 
 async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
-    """Print the archives of all clusters that had this name, each with the section of a manifest that restores it."""
+    """Print the archives of the clusters that had this name, except those of other namespaces."""
     async with invocation.session() as session:
-        archives = await archives_of_deleted(session, name)
+        found = await archives_of_name(session, name)
+    archives = [archive for archive in found if archive.owner is not Owner.FOREIGN]
+    if others := len({archive.content.uid for archive in found if archive.owner is Owner.FOREIGN}):
+        output.note(f"archives of other namespaces or clusters are not shown ({others})")
     if form.for_programs:
-        output.data([_described(content) for content in archives], form)
+        output.data([{**_described(archive.content), "owner": archive.owner.value} for archive in archives], form)
         return
     if not archives:
-        raise PgherdError(f"the operator's archives contain no backup of a cluster named {name}")
-    for content in archives:
-        _print(content, {})
-        if content.windows:
-            output.say("to restore the latest data, add this to the spec of a new cluster:")
-            output.say(f"  clone:\n    cluster: {name}\n    uid: {content.uid}")
-            output.say(f'    timestamp: "{content.windows[-1].end.isoformat()}"')
+        raise PgherdError(f"the operator's archives contain no backup of a cluster named {session.namespace}/{name}")
+    for archive in archives:
+        _print(archive.content, {})
+        _print_way_back(name, archive)
         output.say()
+
+
+def _print_way_back(name: str, archive: FoundArchive) -> None:
+    """Print whose archive it is and, unless its cluster still exists, the sections of a manifest that restore it."""
+    content = archive.content
+    if archive.owner is Owner.RUNNING:
+        output.say(f"this archive's cluster still exists; to restore it: pgherd restore {name} --at TIME")
+        return
+    if archive.owner is Owner.UNKNOWN:
+        output.say("the owner is unknown: this may be a running cluster of another namespace", style="red")
+    if content.windows:
+        is_own = archive.owner is Owner.DELETED
+        purpose = "to restore the latest data" if is_own else "only if you know that this archive is yours"
+        sections = clone_sections(name, content.uid, content.windows[-1].end.isoformat(), content.location)
+        output.say(f"{purpose}, add this to the spec of a new cluster:")
+        output.say(textwrap.indent(yaml.safe_dump(sections, sort_keys=False).rstrip().replace("'", '"'), "  "))
 
 
 def _described(content: ArchiveContent) -> Mapping[str, Any]:

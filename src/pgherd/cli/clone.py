@@ -62,7 +62,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         timestamp = read_time(options.at)
         source = await find(session, name)
         content = await archive_to_restore(session, name, timestamp)
-        manifest = clone_manifest(with_archived_version(source, content), timestamp, new, until)
+        manifest = clone_manifest(with_archived_version(source, content), timestamp, new, until, content.location)
         _preview(manifest, restore_cost(content, timestamp))
         if options.dry_run:
             output.data(manifest, Format.YAML)

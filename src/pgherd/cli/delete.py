@@ -6,11 +6,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from pgherd.api.conditions import Reason
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.operations.requests import of_cluster
+from pgherd.client.recovery.archive import ArchiveContent, archive_location
+from pgherd.client.recovery.location import Location, clone_sections
 from pgherd.client.session import Session
 from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
@@ -66,12 +69,19 @@ async def _require_no_transfer(session: Session, name: str) -> None:
 
 async def _archive(session: Session, name: str, resource: Object) -> str:
     """Instructions for restoring the cluster, whose UID disappears with it. Empty if there is no archive."""
-    if "Archiving" not in conditions_of(resource):
+    archiving = conditions_of(resource).get("Archiving")
+    if archiving is None or archiving.get("reason") == Reason.ARCHIVE_CONFLICT:
         return ""
     version = await server_version(await read_members(session, name)) or resource["spec"]["postgresql"]["version"]
     uid, now = resource["metadata"]["uid"], datetime.now(UTC)
-    clone = f'{{cluster: {name}, uid: {uid}, timestamp: "{now:%Y-%m-%dT%H:%M:%S+00:00}"}}'
-    return f"the archive is kept. To restore it, create a PostgreSQL {version} cluster with spec.clone: {clone}"
+    # An empty content, because a deletion should not wait for a temporary pod.
+    location = await archive_location(session, name, ArchiveContent((), ())) or Location.of_manifest(resource)
+    sections = clone_sections(name, uid, f'"{now:%Y-%m-%dT%H:%M:%S+00:00}"', location)
+    clone = ", ".join(f"{key}: {value}" for key, value in sections["clone"].items())
+    env = "".join(f"{entry['name']}={entry['value']} in spec.env and " for entry in sections.get("env", ()))
+    return (
+        f"the archive is kept. To restore it, create a PostgreSQL {version} cluster with {env}spec.clone: {{{clone}}}"
+    )
 
 
 async def _question(session: Session, name: str) -> str:

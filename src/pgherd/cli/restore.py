@@ -60,7 +60,10 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         content = await archive_to_restore(session, name, timestamp)
         usable, _ = await startable(session, source)
         manifest = restore_manifest(
-            with_archived_version(usable, content), timestamp, options.name or name_of_copy(name, "-then")
+            with_archived_version(usable, content),
+            timestamp,
+            options.name or name_of_copy(name, "-then"),
+            content.location,
         )
         if options.dry_run:
             output.data(manifest, Format.YAML)

@@ -25,6 +25,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
+from pgherd.client.recovery.archive import archive_location
 from pgherd.client.recovery.restore import beside
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
@@ -58,7 +59,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         jobs = await session.kube.list(CRON_JOBS.whole(), Selection(session.namespace))
         job = backup_job(jobs, name)
         new = options.name or name_of_copy(name, "-dump")
-        manifest = beside(source, new)
+        manifest = beside(source, new, await archive_location(session, name))
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return

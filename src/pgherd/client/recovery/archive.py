@@ -7,6 +7,7 @@ down. If no container is running, a temporary pod is used (:mod:`pgherd.client.r
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -15,6 +16,7 @@ from typing import Any
 
 from pgherd.client.recovery import walg
 from pgherd.client.recovery.archive_pod import PROGRAM, Archive, read_archives
+from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import KubernetesError, PgherdError
@@ -47,13 +49,16 @@ class ArchiveContent:
 
     ``backups`` are sorted oldest first. WAL is missing between ``windows``, which are None if unknown. ``uid`` is the
     value for ``spec.clone.uid``. Each major version has its own archive; ``others`` are those that the cluster does
-    not write to now, newest data first.
+    not write to now, newest data first. ``location`` is None if the image does not report it. ``foreign`` names the
+    owner if that is another cluster.
     """
 
     backups: Sequence[Mapping[str, Any]]
     windows: Sequence[Window] | None
     uid: str = ""
     others: Sequence[ArchiveContent] = ()
+    location: Location | None = None
+    foreign: str = ""
 
     @property
     def major(self) -> int:
@@ -82,18 +87,34 @@ async def archive_content(session: Session, name: str) -> ArchiveContent:
     pod = await _reader(session, name)
     if not pod:
         archives = await read_archives(session, name)
-        return _with_others(_content(archives[0]), archives) if archives else ArchiveContent((), ())
+        return _with_others(content_of(archives[0]), archives) if archives else ArchiveContent((), ())
     try:
         backups, windows, archives = await asyncio.gather(
             _ask(session, pod, "list"), _ask(session, pod, "window"), _of_all_versions(session, pod)
         )
     except NoProgram as lacking:
         return ArchiveContent(await _ask_walg(session, pod, lacking), None)
-    return _with_others(ArchiveContent(backups, as_windows(windows)), archives)
+    current = ArchiveContent(backups, as_windows(windows), foreign=content_of(archives[0]).foreign if archives else "")
+    return _with_others(current, archives)
+
+
+async def archive_location(session: Session, name: str, content: ArchiveContent | None = None) -> Location | None:
+    """Ask a pod where the cluster archives. None if it has no archive, or no pod can tell.
+
+    ``content`` saves a temporary pod if no container runs.
+    """
+    if pod := await _reader(session, name):
+        command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
+        with contextlib.suppress(KubernetesError):
+            done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+            return Location.of_script(done.stdout.decode("utf-8", "replace"))
+    with contextlib.suppress(PgherdError):
+        return (content or await archive_content(session, name)).location
+    return None
 
 
 def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> ArchiveContent:
-    others = (content for content in map(_content, archives) if content.windows and content.major != current.major)
+    others = (content for content in map(content_of, archives) if content.windows and content.major != current.major)
     return replace(current, others=tuple(others))
 
 
@@ -107,13 +128,11 @@ async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
     return () if done.exit_code else list(json.loads(done.stdout.splitlines()[-1]))
 
 
-async def archives_of_deleted(session: Session, name: str) -> Sequence[ArchiveContent]:
-    """The archives of all clusters that had this name, the one with the newest data first. Raises PgherdError."""
-    return tuple(map(_content, await read_archives(session, name, deleted=True)))
-
-
-def _content(archive: Archive) -> ArchiveContent:
-    return ArchiveContent(archive["backups"], as_windows(archive["windows"]), archive["uid"])
+def content_of(archive: Archive) -> ArchiveContent:
+    """Parse an entry of ``read-archive``."""
+    location = Location(**archive["location"]) if "location" in archive else None
+    foreign = "{namespace}/{name}".format(**archive["owner"]) if archive.get("foreign") else ""
+    return ArchiveContent(archive["backups"], as_windows(archive["windows"]), archive["uid"], (), location, foreign)
 
 
 async def restorable(session: Session, name: str) -> Sequence[Window]:

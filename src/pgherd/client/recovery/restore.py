@@ -11,10 +11,13 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from pgherd.client.objects import Object
-from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.client.objects import Object, conditions_of
+from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content, archive_location
+from pgherd.client.recovery.location import Location, clone_sections, with_own_archive
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.session import Session
+from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
@@ -31,9 +34,13 @@ LOAD_BALANCERS = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
 """Disabled in the copy: without the source's annotations, a load balancer might be public."""
 
 
-def beside(source: Object, name: str) -> dict[str, Any]:
-    """The manifest of an independent single-member cluster with the source's settings."""
+def beside(source: Object, name: str, location: Location | None = None) -> dict[str, Any]:
+    """The manifest of an independent single-member cluster with the source's settings.
+
+    ``location`` is that of the source's archive, if a pod has reported it.
+    """
     kept = {key: value for key, value in source["spec"].items() if key not in OMITTED_FIELDS}
+    kept = with_own_archive(kept, location or Location.of_manifest(source))
     return {
         "apiVersion": source["apiVersion"],
         "kind": source["kind"],
@@ -56,15 +63,16 @@ def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
     return ({**source, "spec": spec} if blamed else source), blamed
 
 
-def restore_manifest(source: Object, timestamp: datetime, name: str) -> dict[str, Any]:
+def restore_manifest(
+    source: Object, timestamp: datetime, name: str, location: Location | None = None
+) -> dict[str, Any]:
     """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
-    clone = {
-        "cluster": source["metadata"]["name"],
-        "uid": source["metadata"]["uid"],
-        "timestamp": timestamp.isoformat(),
-    }
-    manifest = beside(source, name)
-    return {**manifest, "spec": {**manifest["spec"], "clone": clone}}
+    metadata, location = source["metadata"], location or Location.of_manifest(source)
+    sections = clone_sections(metadata["name"], metadata["uid"], timestamp.isoformat(), location)
+    manifest = beside(source, name, location)
+    if "env" in sections:
+        sections["env"] = [*manifest["spec"].get("env", ()), *sections["env"]]
+    return {**manifest, "spec": {**manifest["spec"], **sections}}
 
 
 def with_archived_version(source: Object, content: ArchiveContent) -> Object:
@@ -87,12 +95,20 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
 
 
 async def archive_to_restore(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
-    """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does."""
+    """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does.
+
+    It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data.
+    """
+    archiving = conditions_of(await find(session, name)).get(ConditionType.ARCHIVING, {})
+    if archiving.get("reason") == Reason.ARCHIVE_CONFLICT:
+        raise PgherdError(f"{name} has no backups: {archiving['message']}")
     windows = await restorable_with(session, name, timestamp)
     content = (await archive_content(session, name)).at(timestamp)
+    if content.foreign:
+        raise PgherdError(f"{name} has no backups: its archive belongs to the cluster {content.foreign}")
     if not content.covers(timestamp):
         require(timestamp, with_other_versions(windows, content))
-    return content
+    return replace(content, location=await archive_location(session, name, content))
 
 
 def with_other_versions(windows: Sequence[Window], content: ArchiveContent) -> Sequence[Window]:

@@ -14,6 +14,7 @@ from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.objects import Object, at_path
 from pgherd.client.recovery import sizes
 from pgherd.client.recovery.archive import ArchiveContent
+from pgherd.client.recovery.location import Location
 from pgherd.client.recovery.restore import restore_manifest
 from pgherd.facts.temporary_clone import UNTIL
 
@@ -58,9 +59,11 @@ def default_clone_name(cluster: str) -> str:
     return name_of_copy(cluster, "-look")
 
 
-def clone_manifest(source: Object, timestamp: datetime, name: str, until: datetime) -> dict[str, Any]:
+def clone_manifest(
+    source: Object, timestamp: datetime, name: str, until: datetime, location: Location | None = None
+) -> dict[str, Any]:
     """Build the manifest of a clone that expires at ``until``."""
-    manifest = restore_manifest(source, timestamp, name)
+    manifest = restore_manifest(source, timestamp, name, location)
     manifest["metadata"]["annotations"] = {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
     spec = {key: value for key, value in manifest["spec"].items() if key not in OMITTED_FIELDS}
     server = spec["postgresql"]

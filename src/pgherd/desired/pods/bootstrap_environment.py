@@ -5,6 +5,8 @@ Spec objects 4.4.2, 4.4.3 and spec api 2.6.10. They stay as long as the section 
 
 from __future__ import annotations
 
+import re
+
 from pgherd.api.manifest.clone import Clone
 from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
@@ -12,6 +14,7 @@ from pgherd.desired.pods.environment import Environment, hidden_variable, secret
 from pgherd.facts.temporary_clone import UNTIL
 
 _TOKEN_FILE = "/var/run/secrets/eks.amazonaws.com/serviceaccount/token"  # a path, no token
+_SOURCE = re.compile(r"CLONE_WAL[GE]_\w+_PREFIX")
 
 
 def clone_environment(ctx: Context) -> Environment:
@@ -67,6 +70,7 @@ def clone_without_archive(ctx: Context) -> bool:
         and clone.timestamp
         and not clone.s3_wal_path
         and not _configured_archive(ctx)
+        and not any(_SOURCE.fullmatch(entry.get("name", "")) for entry in ctx.postgresql.spec.env or ())
     )
 
 

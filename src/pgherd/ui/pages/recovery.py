@@ -126,9 +126,9 @@ async def restore(request: PageRequest) -> Page:
     usual = name_of_copy(request.key.name, "-then")
     if "look" in form:
         chosen = default_clone_name(request.key.name) if name in ("", usual) else name
-        manifest = clone_manifest(resource, target_time, chosen, request.clock.now + DEFAULT_TTL)
+        manifest = clone_manifest(resource, target_time, chosen, request.clock.now + DEFAULT_TTL, content.location)
     else:
-        manifest = restore_manifest(resource, target_time, name or usual)
+        manifest = restore_manifest(resource, target_time, name or usual, content.location)
     draft = Draft(dump(manifest), manifest)
     return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 
