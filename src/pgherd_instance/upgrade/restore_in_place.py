@@ -25,6 +25,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
+from pgarchive.ownership.guard import require_owner
 from pgherd_instance.archive import versions
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data import disk_space, subscriptions, tablespaces
@@ -104,6 +105,7 @@ def _find(place: Place, target_time: str) -> tuple[dict[str, str], Archive, tupl
     try:
         variables = dict(environment.read(Path(section["environment"])))
         archive = open_archive(variables)
+        require_owner(archive.store)
         answer = target_search.find(archive, read_contents(archive), target)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
