@@ -11,6 +11,7 @@ import urllib.request
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import BinaryIO
 
 from localkube.node.sandbox import probe
 from pgbouncer_server import program
@@ -30,7 +31,7 @@ SETUP = (
 
 @contextmanager
 def pooler_pod(
-    address: tuple[str, int], server: tuple[str, int], more: Mapping[str, str]
+    address: tuple[str, int], server: tuple[str, int], more: Mapping[str, str], log: BinaryIO | None = None
 ) -> Iterator[subprocess.Popen]:
     """Start the process with ``more`` variables. It may not accept clients yet."""
     root = Path(tempfile.mkdtemp(prefix="pgherd-pooler-"))
@@ -55,7 +56,8 @@ def pooler_pod(
         "CONNECTION_POOLER_PORT": str(address[1]),
         **more,
     }
-    process = subprocess.Popen([*sandbox.become, sandbox.python, "-m", "pgherd_pooler"], env=environment, cwd="/")
+    command = [*sandbox.become, sandbox.python, "-m", "pgherd_pooler"]
+    process = subprocess.Popen(command, env=environment, cwd="/", stderr=log)
     try:
         yield process
     finally:

@@ -49,7 +49,9 @@ def main(environment: Mapping[str, str]) -> int:
     open_gate(pgbouncer)
     start_reporting(pgbouncer)
     pgbouncer.start()
-    return supervise(pgbouncer)
+    status = supervise(pgbouncer)
+    pgbouncer.finish()
+    return status
 
 
 def private_directory(environment: Mapping[str, str]) -> Path:

@@ -22,6 +22,7 @@ from pgherd_pooler.configuration import (
     settings,
     text,
 )
+from pgherd_pooler.dropped_options import HARMLESS, LogFilter
 from pgherd_pooler.server import Server
 
 PROGRAM = "/usr/sbin/pgbouncer"
@@ -55,6 +56,7 @@ class PgBouncer:
         self.sockets = [files.socket(process) for process in range(1, processes(environment) + 1)]
         self.port = text(environment, "CONNECTION_POOLER_PORT", "5432")
         self.children: list[subprocess.Popen[bytes]] = []
+        self._filters: list[LogFilter] = []
         self._configuring = threading.Lock()
         self._write(environment)
 
@@ -62,9 +64,26 @@ class PgBouncer:
         if self.resolver is not None:
             threading.Thread(target=self.resolver.run, name="resolver", daemon=True).start()
         unblocked = lambda: signal.pthread_sigmask(signal.SIG_SETMASK, ())  # noqa: E731
+        is_filtered = self._drops_silently()
+        program = (real(self.environment, PROGRAM), *(["--verbose"] if is_filtered else []))
         for process in range(1, len(self.sockets) + 1):
-            command = (real(self.environment, PROGRAM), str(self.files.directory / f"{process}.ini"))
-            self.children.append(subprocess.Popen(command, preexec_fn=unblocked))
+            command = (*program, str(self.files.directory / f"{process}.ini"))
+            log = subprocess.PIPE if is_filtered else None
+            self.children.append(subprocess.Popen(command, preexec_fn=unblocked, stderr=log))
+        for child, socket in zip(self.children, self.sockets, strict=True):
+            if child.stderr is not None:
+                self._filters.append(LogFilter(child.stderr, socket, self.port))
+                self._filters[-1].start()
+
+    def finish(self) -> None:
+        """Forward the rest of the log after all processes have exited."""
+        for log in self._filters:
+            log.finish()
+
+    def _drops_silently(self) -> bool:
+        """True if PgBouncer drops startup options. A user who sets ``verbose`` gets its log unchanged."""
+        current = settings(self.environment, self.files, 1) | extra(self.environment)
+        return "verbose" not in current and current["ignore_startup_parameters"] not in ("", HARMLESS.decode())
 
     def send(self, number: signal.Signals) -> None:
         for child in self.children:
