@@ -5,19 +5,12 @@ from __future__ import annotations
 import itertools
 import re
 
+from pgdiagnosis.sql_tokens import Kind
+from pgdiagnosis.sql_values import classified
+
 LONGEST = 2000
 """Maximum length of a stored statement."""
 
-# A literal or comment may lack its end, because PostgreSQL truncates statements.
-_TOKEN = re.compile(
-    r"""(?P<name>"[^"]*"?|\b(?:GROUP|ORDER)\s+BY\s+\d+(?:\s*,\s*\d+)*)
-      | (?P<comment>--[^\n]*|/\*.*?(?:\*/|\Z))
-      | (?P<string>\bE'(?:[^'\\]|\\.?|'')*'?|(?:\b[BXN]|\bU&)?'(?:[^']|'')*'?
-                  |(?<!\w)(?P<tag>\$(?:[a-z_]\w*)?\$).*?(?:(?P=tag)|\Z))
-      | (?P<number>(?<![\w$])\d[\d_]*(?:\.\d*)?(?:e[+-]?\d+)?)""",
-    re.IGNORECASE | re.DOTALL | re.VERBOSE,
-)
-_PARAMETER = re.compile(r"\$(\d{1,5})")
 _PLACEHOLDERS = re.compile(r"-?\$\d+(?:\s*,\s*-?\$\d+)*|\b(?:true|false|null)\b", re.IGNORECASE)
 _PLAIN_NAME = re.compile(r"[a-z_][a-z0-9_]*")
 _RESERVED = frozenset(
@@ -31,16 +24,16 @@ _RESERVED = frozenset(
 )
 
 
-def normalized(statement: str, *, keep_numbers: bool = False) -> str:
+def normalized(statement: str) -> str:
     """Return the statement on one line, without comments, and with ``$1``, ``$2``, … in place of constants."""
-    numbers = itertools.count(max(map(int, _PARAMETER.findall(statement)), default=0) + 1)
-
-    def replacement(token: re.Match[str]) -> str:
-        if token["name"] or (token["number"] and keep_numbers):
-            return token[0]
-        return " " if token["comment"] else f"${next(numbers)}"
-
-    return " ".join(_TOKEN.sub(replacement, statement).split())[:LONGEST]
+    found = list(classified(statement))
+    used = (int(text[1:6]) for kind, text in found if kind is Kind.PARAMETER)
+    numbers = itertools.count(max(used, default=0) + 1)
+    parts = (
+        f"${next(numbers)}" if kind in (Kind.STRING, Kind.NUMBER) else " " if kind is Kind.COMMENT else text
+        for kind, text in found
+    )
+    return " ".join("".join(parts).split())[:LONGEST]
 
 
 def shape(statement: str) -> str:

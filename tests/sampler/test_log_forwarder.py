@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import json
 import os
@@ -80,3 +81,30 @@ def test_a_flood_keeps_only_what_matters(tmp_path: Path) -> None:
     assert forwarded(tmp_path) == ["failed", "duration: 900 ms", notice]
     append(file, row("x\n" * PIECE) + row("after a huge record"))
     assert "after a huge record" in forwarded(tmp_path, times=5)
+
+
+SECRET_STATEMENTS = (
+    "CREATE TABLE cards (name text, n bigint); INSERT INTO cards VALUES ('joe', 4111111111111111)",
+    "ALTER ROLE absent PASSWORD /* a /* nested */ comment */ 'hunter2'",
+    "ALTER ROLE absent PASSWORD hunter2",
+    "ALTER ROLE absent PASWORD 'hunter2'; ALTER ROLE absent PASSWORD NULL",
+    "ALTER ROLE absent PASSWORD 'x' 'hunter2",
+    "DO $$BEGIN EXECUTE format('ALTER ROLE absent PASSWORD %L', 'hunter2'); END$$",
+    "DO $$BEGIN EXECUTE 'ALTER ROLE absent PASSWORD ' || quote_literal('hunter2'); END$$",
+    "CREATE SUBSCRIPTION s CONNECTION 'password=a hunter2' PUBLICATION p WITH (connect = false)",
+    "CREATE SUBSCRIPTION s CONNECTION 'postgresql://joe:a%zhunter2@/db' PUBLICATION p WITH (connect = false)",
+    r"CREATE SUBSCRIPTION s CONNECTION E'pass\167ord=hunter2' PUBLICATION p WITH (connect = false, wrong)",
+    "CREATE USER MAPPING FOR PUBLIC SERVER absent OPTIONS (user 'joe', token 'hunter2')",
+)
+
+
+def test_no_secret_is_forwarded_and_no_constant_is_stored() -> None:
+    with running_shop(log_statement="all", log_min_duration_statement="0") as shop:
+        for statement in (*SECRET_STATEMENTS, "SELECT 'the end'"):
+            with contextlib.suppress(psycopg.Error):
+                shop.sql(statement, host="127.0.0.1")
+        wait(lambda: shop.forwarder.forward() or b"'the end'" in shop.output.getvalue())
+        (change,) = (one for one in shop.forwarder.take_events().changes if "cards" in str(one))
+    assert "VALUES ($1, $2)" in str(change)
+    assert [line for line in shop.output.getvalue().splitlines() if b"hunter2" in line] == []
+    assert b"ALTER ROLE absent PASSWORD" in shop.output.getvalue()

@@ -17,8 +17,8 @@ from typing import BinaryIO, NoReturn
 
 import msgspec
 
+from pgdiagnosis import log_texts
 from pgdiagnosis.causes import Change
-from pgdiagnosis.scrubbing import scrub
 from pgdiagnosis.sql_text import normalized
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.log_file import LogFile, Record
@@ -28,13 +28,11 @@ MOST_LINES = 500
 """Lines per interval. Beyond that, only warnings, errors and slow statements are forwarded."""
 LONGEST_FIELD = 16_000
 MOST_CHANGES = 10
-_TEXTS = ("message", "detail", "hint", "internal_query", "context", "statement")
 _IMPORTANT = ("WARNING", "ERROR", "FATAL", "PANIC")
 _TOO_MANY_CONNECTIONS = "53300"
 _LOGIN = re.compile(r"connection authorized: user=\S+ database=\S+(?: application_name=(.*?)(?: SSL enabled.*)?$)?")
 _STATEMENT = re.compile(r"(?:statement|execute [^:]*): (.*)", re.DOTALL)
 _DDL = re.compile(r"(?:CREATE|ALTER|DROP) (?:UNIQUE )?(?:INDEX|TABLE|STATISTICS|TRIGGER|VIEW)\b", re.IGNORECASE)
-_QUOTED_STATEMENT = re.compile(r"(\b(?:statement|plan|(?:execute|parse|bind) [^:]*):)\s.*", re.DOTALL)
 _KILLED = re.compile(r".* \(PID (\d+)\) was terminated by signal 9\b")
 
 
@@ -60,7 +58,7 @@ class Events:
             self._note_statement(statement[1], record)
 
     def _note_statement(self, statement: str, record: Record) -> None:
-        text = normalized(statement[:LONGEST_FIELD], keep_numbers=True)
+        text = normalized(statement[:LONGEST_FIELD])
         is_bootstrap = record.get("remote_host") == "[local]" and "application_name" not in record
         if not is_bootstrap and (ddl := _DDL.search(text[:100])):
             names = (("role", "user"), ("application", "application_name"), ("from", "remote_host"))
@@ -88,10 +86,7 @@ class LogForwarder:
             for record in records:
                 self._events.note(record)
         if self._output is not None and (records or self._log.skipped):
-            kept = self._limited(records)
-            self._output.write(
-                b"".join(map(_line, kept if files.is_enabled("STATEMENT_TEXTS") else map(_without_statements, kept)))
-            )
+            self._output.write(b"".join(map(_line, self._limited(records))))
             self._output.flush()
         self._log.save()
 
@@ -117,15 +112,11 @@ def _is_important(record: Record) -> bool:
     return record.get("error_severity") in _IMPORTANT or str(record.get("message")).startswith("duration: ")
 
 
-def _without_statements(record: Record) -> Record:
-    """Keep the message only. Details and contexts quote statements and their parameters too."""
-    message = _QUOTED_STATEMENT.sub(r"\1 (text withheld)", str(record.get("message", "")))
-    return {name: value for name, value in record.items() if name not in _TEXTS} | {"message": message}
-
-
 def _line(record: Record) -> bytes:
-    texts = {name: scrub(str(record[name])[:LONGEST_FIELD]) for name in _TEXTS if name in record}
-    return msgspec.json.encode(record | texts) + b"\n"
+    texts = {name: str(record[name])[:LONGEST_FIELD] for name in log_texts.TEXTS if name in record}
+    safe = log_texts.masked(texts) if files.is_enabled("STATEMENT_TEXTS") else log_texts.withheld(texts)
+    kept = {name: value for name, value in record.items() if name in safe or name not in texts}
+    return msgspec.json.encode(kept | safe) + b"\n"
 
 
 def _time(record: Record) -> float:

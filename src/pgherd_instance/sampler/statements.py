@@ -107,7 +107,7 @@ class Statements:
         for entry, database, role, text in rows:
             # Before 14, pg_stat_activity has no query ID to match.
             key = statement_key(database, entry[2] if self._server.major >= 14 else 0, text)
-            self._known[entry] = Statement(key, entry[2], database, role, _without_constants(text))
+            self._known[entry] = Statement(key, entry[2], database, role, normalized(text))
 
 
 def _notable(totals: dict[Entry, Counters], previous: dict[Entry, Counters]) -> dict[Entry, Counters]:
@@ -115,8 +115,3 @@ def _notable(totals: dict[Entry, Counters], previous: dict[Entry, Counters]) -> 
     increases = ((entry, now.since(previous.get(entry, Counters()))) for entry, now in changed)
     notable = (one for one in increases if one[1].calls >= NOTABLE_CALLS or one[1].milliseconds >= NOTABLE_MILLISECONDS)
     return dict(heapq.nlargest(HEAVIEST, notable, key=lambda item: item[1].milliseconds))
-
-
-def _without_constants(text: str) -> str:
-    """PostgreSQL keeps constants in utility statements and after an eviction. Numbers beside ``$1`` are syntax."""
-    return normalized(text, keep_numbers="$1" in text)
