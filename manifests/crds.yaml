@@ -288,6 +288,13 @@ spec:
                   sidecar:
                     type: boolean
                     description: Run PgBouncer as a sidecar in each database pod instead of in separate pods.
+                  startupOptions:
+                    type: string
+                    enum:
+                    - warn
+                    - refuse
+                    description: Handling of a client's startup option that pooled connections cannot keep, such as `search_path`.
+                      `warn`, the default, drops and logs it. `refuse` rejects the login. Needs pgherd's pooler image.
                   user:
                     type: string
                     description: Database role of the pooler. The superuser, protected and system names are replaced by the

@@ -95,6 +95,7 @@ spec:
     numberOfInstances: 2
     mode: transaction
     sidecar: false
+    startupOptions: warn
     schema: pooler
     user: pooler
     dockerImage: registry.example.com/pgbouncer:1

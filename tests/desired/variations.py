@@ -540,6 +540,7 @@ POOLER = {
             "resources": {"requests": {"cpu": "1m"}, "limits": {"memory": "1Gi"}},
         }
     ),
+    "connectionPooler_startupOptions": _spec(_POOLERS, connectionPooler={"startupOptions": "refuse"}),
     "connectionPooler_sidecar": _spec(_POOLERS, connectionPooler={"sidecar": True}),
     "connectionPooler_sidecar+others": Variation(
         {"connectionPooler": {"sidecar": True, "maxDBConnections": 7}, "tls": {**_TLS, "caFile": "ca.crt"}},

@@ -128,6 +128,10 @@ spec:
     schema: "example"
     # Run PgBouncer as a sidecar in each database pod instead of in separate pods.
     sidecar: true
+    # Handling of a client's startup option that pooled connections cannot keep, such as
+    # `search_path`. `warn`, the default, drops and logs it. `refuse` rejects the login. Needs
+    # pgherd's pooler image.
+    startupOptions: "refuse"
     # Database role of the pooler. The superuser, protected and system names are replaced by the
     # configured one.
     user: "example"

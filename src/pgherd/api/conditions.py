@@ -171,7 +171,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
     ConditionType.REPLICA_SERVICE: {
         Reason.REPLICAS_SERVE: "the message names the replicas that serve reads, and those that lag too much",
         Reason.PRIMARY_SERVES: "no replica is within spec.maxReplicaLag, so the Service leads to the primary",
-        Reason.NO_ENDPOINTS: "the Service leads to no pod, so connections to it fail",
+        Reason.NO_ENDPOINTS: "the Service leads to no pod that serves, so connections to it fail",
         Reason.SINGLE_MEMBER: "the manifest asks for no replica",
     },
     ConditionType.DISK_SPACE: {

@@ -40,5 +40,9 @@ class ConnectionPooler(ApiModel):
     """Schema that receives the lookup function."""
     sidecar: bool | None = None
     """Run PgBouncer as a sidecar in each database pod instead of in separate pods."""
+    startup_options: Literal["warn", "refuse"] | None = Field(default=None, alias="startupOptions")
+    """Handling of a client's startup option that pooled connections cannot keep, such as `search_path`. `warn`, the
+    default, drops and logs it. `refuse` rejects the login. Needs pgherd's pooler image.
+    """
     user: str | None = None
     """Database role of the pooler. The superuser, protected and system names are replaced by the configured one."""

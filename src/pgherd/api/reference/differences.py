@@ -112,6 +112,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.connectionPooler\.startupOptions",
+        "not available",
+        "available, off by default",
+        "a dropped search_path sends statements to the wrong schema",
+        {},
+    ),
+    Difference(
         r"spec\.(import|export)(\..*)?",
         "not available: a running external database needs manual steps",
         "moves running databases in or out by logical replication",

@@ -103,6 +103,9 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
     if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
         # Kubernetes keeps the connections to a pod that left the Service, so PgBouncer has to renew them.
         environment.append(variable("CONNECTION_POOLER_EXTRA_SERVER_LIFETIME", "15"))
+    if section is not None and section.startup_options == "refuse":
+        # Only then, because a new variable replaces the pods. Earlier releases of the image understand this one too.
+        environment.append(variable("CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS", "extra_float_digits"))
     if place.gate:
         environment += _sidecar_environment(ctx, place)
     elif ctx.infrastructure_roles:

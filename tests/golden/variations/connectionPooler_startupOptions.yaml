@@ -1,0 +1,20 @@
+Deployment/acid-demo-pooler:
+  spec:
+    template:
+      spec:
+        containers:
+          connection-pooler:
+            env:
+              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
+                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+                value: extra_float_digits
+Deployment/acid-demo-pooler-repl:
+  spec:
+    template:
+      spec:
+        containers:
+          connection-pooler:
+            env:
+              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
+                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+                value: extra_float_digits
