@@ -8,11 +8,14 @@ import msgspec
 import pytest
 
 from desired.contexts import manifest
+from pgherd.api import quantity
+from pgherd.api.duration import parse_duration
 from pgherd.api.manifest import size
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.databases.removal import named_roles
+from pgherd.desired.patroni.server_parameters import parameter_fault
 from pgherd.errors import ManifestError
 from pgherd.facts import decoding
 from pgherd.facts.postgresql import PostgresqlResource
@@ -69,3 +72,14 @@ def test_a_running_cluster_keeps_its_scram_iterations(before: int, reason: str) 
     assert plan([LEADER], **around).effects == ()
     notices = advice(make_cluster([LEADER], **around).context)
     assert [notice.reason for notice in notices if "scram_iterations" in notice.message] == [reason]
+
+
+def test_long_values_are_read_in_linear_time() -> None:
+    """A regular expression holds the interpreter's lock, also in a thread. Backtracking would take hours here."""
+    digits, blanks = "1" * 1_000_000, " " * 1_000_000
+    with pytest.raises(ValueError, match="not a quantity"):
+        quantity.parse(f"{digits}!")
+    with pytest.raises(ValueError, match="not a duration"):
+        parse_duration("111s" * 24 + "!")
+    for value in (f"1x{blanks}y", f"{digits}x\ny", f"1{blanks}x\ny"):
+        assert parameter_fault("", "work_mem", value) is not None

@@ -137,7 +137,7 @@ _FIXES = {
     NUMBER: "write a number without a unit",
 }
 _SWITCHED = frozenset({"on", "off", "true", "false", "yes", "no", "1", "0"})
-_NUMBER = re.compile(r"\s*([-+]?(?:0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?))\s*(.*?)\s*", re.IGNORECASE)
+_NUMBER = re.compile(r"\s*+([-+]?(?>0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?))\s*+((?:.*\S)?+)\s*+", re.IGNORECASE)
 
 
 def parameter_fault(path: str, name: str, value: str) -> Fault | None:
