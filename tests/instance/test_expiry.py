@@ -18,6 +18,7 @@ from google_storage import Faults, google_storage
 from pgarchive.archive import open_archive, read_contents
 from pgherd_instance.archive import archive_status
 from pgherd_instance.archive.base_backups import SOON
+from pgherd_instance.main.backup_timer import ATTEMPT
 from pgherd_instance.server.connection import PATRONI_YML
 
 pytestmark = pytest.mark.cluster
@@ -55,6 +56,13 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
                 assert "archive_mode is off" in archive_status.read(database.data)["unsaved"]
                 assert (int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()) == is_early
         with pod.archiver(), database.running(**pod.settings):
+            # The previous attempt was killed.
+            (database.folder / ATTEMPT).write_text('{"kills": 2}')
+            subprocess.run(command, env=environment, check=False)
+            assert "killed 2 times in a row" in archive_status.read(database.data)["unsaved"]
+            assert int((tmp_path / "next").read_text()) > time.time() + SOON.total_seconds()
+            assert not read_contents(open_archive(variables)).backups
+            (database.folder / ATTEMPT).write_text('{"kills": 2, "retry": 1}')
             for _ in range(2):
                 desired.touch()
                 subprocess.run(command, env=environment, check=True)

@@ -54,6 +54,8 @@ def archived_time(pod: Pod) -> str:
     moment = pod.sql("SELECT to_json(clock_timestamp())").strip('"')
     pod.sql("CREATE TABLE later ()", "DROP TABLE later")
     archives(pod)
+    # This creates the next WAL file now. Later, it would take 16 MiB of the space that a test leaves.
+    pod.sql("SELECT pg_logical_emit_message(true, 'test', '')")
     return moment
 
 

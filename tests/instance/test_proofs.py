@@ -131,7 +131,7 @@ def test_legal_states_are_no_damage(proofs: Proofs) -> None:
     source = proofs.source
     source.configure({"postgresql": {"parameters": {"max_prepared_transactions": 5}}})
     wait("a restart is pending", lambda: source.patroni().get("pending_restart"), source)
-    assert source.steer("POST", "/restart", {}, source=source.address) == 200
+    source.run("patronictl", "restart", "checked", "--force")
     source.sql(*LEGAL)
     assert proofs.verdict() == "proved"
 
