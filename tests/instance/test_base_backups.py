@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from archive.timelines import contents, full_backup, time_of
+from archive.timelines import contents, full_backup, increment_on, time_of
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.names import Segment, Timeline
 from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
@@ -111,6 +111,17 @@ def test_a_replica_is_built_from_the_archive_if_that_is_cheaper() -> None:
     assert reason(300 << 20) == ""
     assert "400 MB of WAL were written since" in reason(400 << 20)
     assert "has system identifier 7720170718221850287, not 5" in reason(0, 5)
+
+
+def test_growth_since_the_full_backup_counts_towards_the_size() -> None:
+    """Increments of earlier versions recorded only their own size."""
+    chain = [replace(full_backup(12), catalog_size=1 << 30)]
+    chain.append(replace(increment_on(chain[0], 20), catalog_size=1 << 30, uncompressed_size=1 << 30))
+    archive = contents(chain, range(10, 30))
+    choice = choose(archive, Target(time=time_of(25)))
+    assert isinstance(choice, Choice)
+    leader = Leader(chain[1].system_identifier, 1, chain[1].start_lsn + (400 << 20))
+    assert too_far(archive, choice, leader, 1 << 30, 0.3) == ""
 
 
 def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import environment, restore
+from pgarchive import data_size, environment, restore
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
@@ -106,7 +106,7 @@ def too_far(contents: Contents, choice: Choice, leader: Leader, most: int, share
     if backup.system_identifier not in (0, leader.system_identifier):
         return f"{backup.name} has system identifier {backup.system_identifier}, not {leader.system_identifier}"
     behind = leader.lsn - backup.start_lsn
-    size = max(backup.catalog_size for backup in choice.chain) or backup.uncompressed_size
+    size = data_size.of_chain(choice.chain).most
     limit = min(most, int(size * share))
     if behind > limit:
         return f"{behind >> 20} MB of WAL were written since {backup.name}, more than the limit of {limit >> 20} MB"
