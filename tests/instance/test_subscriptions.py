@@ -172,7 +172,6 @@ def test_a_clone_runs_pg_cron_jobs_only_on_request(pods: Pods, with_pg_cron: Pat
     origin.sql(
         "CREATE TABLE runs (at timestamptz DEFAULT now())",
         *(f"SELECT cron.schedule('{when}', 'INSERT INTO runs DEFAULT VALUES')" for when in ("@reboot", "* * * * *")),
-        "ALTER SYSTEM SET cron.max_running_jobs = 5",
     )
     variables = {**live(origin), "SPILO_CONFIGURATION": json.dumps(configuration)}
     clone = started(pods.make("untimed-0", MAJOR, CLONE_SCOPE="timed", **variables))

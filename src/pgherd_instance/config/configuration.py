@@ -30,8 +30,6 @@ from pgherd_instance.patroni import access
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
 # within this time (``postmaster.IMMEDIATE_SHUTDOWN``).
 SAFETY_MARGIN = 3
-SCHEDULED_JOBS = "scheduled_jobs"
-"""Key for :mod:`pgherd_instance.patroni.scheduled_jobs`."""
 
 
 @dataclass(frozen=True)
@@ -153,7 +151,8 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
             "postgresql": {
                 "use_pg_rewind": True,
                 "use_slots": True,
-                **({SCHEDULED_JOBS: False} if environment.clone_method else {}),
+                # For pgherd_instance.patroni.scheduled_jobs.
+                **({"cloned": True} if environment.clone_method else {}),
                 "parameters": _dynamic_parameters(machine),
             },
         },
@@ -229,7 +228,7 @@ def _postgresql(environment: Environment, machine: Machine, major: str, librarie
             "replication": {"username": environment.replication.name, "password": environment.replication.password},
         },
         "callbacks": {"on_role_change": command, **callback},
-        **({SCHEDULED_JOBS: is_on(jobs)} if jobs else {}),
+        **({"scheduled_jobs": is_on(jobs)} if jobs else {}),
         **archive_settings.postgresql(environment, major),
     }
 

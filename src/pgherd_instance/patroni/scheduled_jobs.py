@@ -1,25 +1,27 @@
-"""Keeps pg_cron, TimescaleDB and pg_partman from running jobs while ``postgresql.scheduled_jobs`` is false.
+"""Keeps pg_cron, TimescaleDB and pg_partman from running jobs in a clone, or where the manifest turns them off.
 
-A clone writes this key to the DCS once, at its bootstrap. So all its members see it, and clones that already exist do
-not. ``PGHERD_SCHEDULED_JOBS`` writes it to patroni.yml, which takes precedence.
+A clone writes ``postgresql.cloned`` to the DCS once, at its bootstrap. So all its members see it, and clones that
+already exist do not. ``PGHERD_SCHEDULED_JOBS`` sets ``postgresql.scheduled_jobs`` in patroni.yml, which then decides.
 
 The parameters are passed on the command line, where a copied ``ALTER SYSTEM`` cannot override them. The extensions stay
-loaded, so that their tables and functions work.
+loaded, so that their tables and functions work. The exception is pg_cron before 1.6, which has no such parameter. A
+clone does not load it. Other clusters do, because a dump cannot be restored without it.
 """
 
 from __future__ import annotations
 
+import subprocess
+from functools import cache
+from pathlib import Path
 from typing import Any
 
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni.postgresql.config import ConfigHandler
 from patroni.postgresql.postmaster import PostmasterProcess
 
-KEY = "scheduled_jobs"
+PRELOADED, CRON_SWITCH = "shared_preload_libraries", "cron.launch_active_jobs"
 WITHOUT_JOBS = {
-    "cron.launch_active_jobs": "off",
-    # pg_cron before 1.6 lacks the parameter above.
-    "cron.max_running_jobs": "0",
+    CRON_SWITCH: "off",
     "timescaledb.max_background_workers": "0",
     "pg_partman_bgw.dbname": "",
     # The operator reads this for the status.
@@ -32,12 +34,15 @@ def install() -> None:
     parameters, start, forced = ConfigHandler.get_server_parameters, PostmasterProcess.start, dict[str, str]()
 
     def without_schedulers(self: Any, config: Any) -> Any:
+        found, is_clone = parameters(self, config), bool(config.get("cloned"))
         forced.clear()
-        forced.update(WITHOUT_JOBS if config.get(KEY) is False else {})
-        found = parameters(self, config)
+        forced.update({} if config.get("scheduled_jobs", not is_clone) else WITHOUT_JOBS)
         # Patroni would otherwise report a pending restart forever.
         for name in forced:
             found.pop(name, None)
+        libraries = [name.strip() for name in str(found.get(PRELOADED) or "").split(",")]
+        if forced and is_clone and "pg_cron" in libraries and not _can_pause_pg_cron(config["bin_dir"]):
+            found[PRELOADED] = ",".join(name for name in libraries if name != "pg_cron")
         return found
 
     def start_without_jobs(program: str, data: str, configuration: str, options: list[str]) -> Any:
@@ -45,3 +50,13 @@ def install() -> None:
 
     ConfigHandler.get_server_parameters = without_schedulers
     PostmasterProcess.start = staticmethod(start_without_jobs)
+
+
+@cache
+def _can_pause_pg_cron(programs: str) -> bool:
+    """Return True if the installed library defines the parameter. A server accepts any name with a dot."""
+    try:
+        directory = subprocess.check_output([f"{programs}/pg_config", "--pkglibdir"], text=True).strip()
+        return CRON_SWITCH.encode() in Path(directory, "pg_cron.so").read_bytes()
+    except (OSError, subprocess.CalledProcessError):
+        return False

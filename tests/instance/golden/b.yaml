@@ -26,7 +26,7 @@ bootstrap:
     postgresql:
       use_pg_rewind: true
       use_slots: true
-      scheduled_jobs: false
+      cloned: true
       parameters:
         archive_mode: "on"
         archive_timeout: 1800s
