@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 from desired.contexts import manifest
 from pgherd.api.manifest.spec import PostgresqlSpec
+from pgherd.client.recovery.restore import restore_manifest
 from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, clone_manifest
 
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
@@ -25,3 +26,13 @@ def test_every_field_is_copied_unless_it_is_listed_as_omitted() -> None:
 
 def test_omitted_settings_are_real_fields() -> None:
     assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= OMITTED_FIELDS
+
+
+def test_no_copy_inherits_slots_or_the_permission_to_run_jobs() -> None:
+    source = manifest(patroni={"ttl": 40, "slots": {"debezium": {"type": "physical"}}}, enableScheduledJobs=True)
+    restored = restore_manifest(source, NOW, "acid-demo-then")["spec"]
+    assert restored["patroni"] == {"ttl": 40}
+    for spec in (restored, clone_manifest(source, NOW, "acid-demo-look", NOW)["spec"]):
+        assert "debezium" not in str(spec)
+        assert "enableScheduledJobs" not in spec
+    assert "slots" in source["spec"]["patroni"]

@@ -63,6 +63,10 @@ class ConditionType(StrEnum):
     """A base backup was restored and verified, and no later verification failed."""
     DUMPED = "Dumped"
     """The last logical backup succeeded. Only clusters with ``enableLogicalBackup`` have it."""
+    REPLICATION_SLOTS = "ReplicationSlots"
+    """The primary has the slots of the manifest, and no other logical slot. Present only if there is such a slot."""
+    ISOLATED = "Isolated"
+    """Copied subscriptions or scheduled jobs are off. Present only while they are, or should be."""
 
 
 class Reason(StrEnum):
@@ -113,6 +117,12 @@ class Reason(StrEnum):
     DUMP_COMPLETE = "DumpComplete"
     DUMP_FAILED = "DumpFailed"
     NO_DUMP = "NoDump"
+    SLOTS_EXIST = "SlotsExist"
+    SLOT_PENDING = "SlotPending"
+    SLOT_MISSING = "SlotMissing"
+    SLOT_UNDECLARED = "SlotUndeclared"
+    TURNED_OFF = "TurnedOff"
+    JOBS_RUN = "JobsRun"
     UNKNOWN = "Unknown"
 
 
@@ -208,6 +218,18 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.DUMP_COMPLETE: "the message says when the last logical backup was finished",
         Reason.DUMP_FAILED: "the last Job of the schedule failed; the message says how to read its log",
         Reason.NO_DUMP: "the first logical backup is not finished",
+    },
+    ConditionType.REPLICATION_SLOTS: {
+        Reason.SLOTS_EXIST: "every slot of spec.patroni.slots and spec.streams exists",
+        Reason.SLOT_PENDING: "PostgreSQL allows a missing slot, and Patroni has not created it yet",
+        Reason.SLOT_MISSING: "a slot is missing or unusable; the message names the field and the cause",
+        Reason.SLOT_UNDECLARED: "a client's logical slot is not in spec.patroni.slots, so a switchover loses it",
+        Reason.UNKNOWN: "the operator cannot read the primary's slots",
+    },
+    ConditionType.ISOLATED: {
+        Reason.TURNED_OFF: "the message names what is off, and how to turn it on",
+        Reason.JOBS_RUN: "scheduled jobs run although spec.enableScheduledJobs is false",
+        Reason.UNKNOWN: "the primary is unreachable",
     },
 }
 """Which reasons a condition may give, and what each means."""

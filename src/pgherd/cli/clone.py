@@ -14,6 +14,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.polling import report_until
+from pgherd.cli.restore import say_what_is_off
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object
 from pgherd.client.queries import rows
@@ -74,6 +75,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         if options.wait:
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
             await report_until(session, new, partial(_is_read_only, session, new))
+        await say_what_is_off(session, new)
         _guide(name, manifest)
 
 

@@ -10,9 +10,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.api.conditions import ConditionType
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt
+from pgherd.client.objects import conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
 from pgherd.client.session import Session
@@ -66,7 +68,7 @@ class OperationRequest:
 async def ask(invocation: Invocation, name: str, request: OperationRequest) -> None:
     """Request the operation and wait for it. Raises PgherdError with the reason if it fails."""
     async with invocation.session() as session:
-        await find(session, name)
+        resource = await find(session, name)
         members = await read_members(session, name)
         to = members.find(request.to).name if request.to else ""
         member = members.find(request.member).name if request.member else ""
@@ -76,6 +78,9 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         if request.action in ENDS_SESSIONS and not request.yes:
             for sentence in await long_transactions(session, members):
                 output.note(sentence, style="yellow")
+        slots = conditions_of(resource).get(ConditionType.REPLICATION_SLOTS, {})
+        if request.action in ENDS_SESSIONS and slots.get("status") == "False":
+            output.note(slots["message"], style="yellow")
         manifest = requests.operation_manifest(
             session, name, request.action, {"to": to, "member": member, "role": request.role}
         )

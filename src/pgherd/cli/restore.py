@@ -9,13 +9,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from pgherd.api.conditions import ConditionType
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
-from pgherd.client.objects import Object
+from pgherd.client.objects import Object, conditions_of
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     restore_manifest,
@@ -52,6 +53,20 @@ async def startable(session: Session, source: Object) -> tuple[Object, Sequence[
     return usable, left_out
 
 
+def what_is_off(name: str) -> str:
+    """Describe what every new copy starts without."""
+    return (
+        f"{name} has none of its source's slots, and starts with subscriptions and scheduled jobs off; "
+        f"pgherd status {name} lists them, and how to turn them on"
+    )
+
+
+async def say_what_is_off(session: Session, name: str) -> None:
+    """Print what the operator found turned off in the copy, or else what a copy starts without."""
+    condition = conditions_of(await find(session, name)).get(ConditionType.ISOLATED, {})
+    output.note(condition.get("message") or what_is_off(name))
+
+
 async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     """Create the new cluster. Raises PgherdError if the archive does not cover the time."""
     timestamp = read_time(options.at)
@@ -80,6 +95,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         if options.wait:
             with on_interrupt(f"the restore continues without this command; pgherd status {new} shows the progress"):
                 await report_until(session, new, partial(is_ready, session, new))
+        await say_what_is_off(session, new)
     if options.wait:
         output.say(f"{new} is restored to {timestamp:%Y-%m-%d %H:%M:%S%z} and accepts writes")
     else:

@@ -24,6 +24,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
+from pgherd.cli.restore import what_is_off
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.archive import archive_location
 from pgherd.client.recovery.restore import beside
@@ -60,6 +61,8 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         job = backup_job(jobs, name)
         new = options.name or name_of_copy(name, "-dump")
         manifest = beside(source, new, await archive_location(session, name))
+        # The cluster is no clone, so it would run the restored jobs.
+        manifest["spec"]["enableScheduledJobs"] = False
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
@@ -77,6 +80,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         output.say(f"{title} restores the dump")
         with on_interrupt(f"{title} continues without this command"):
             await _follow(session, restoring, new)
+    output.note(what_is_off(new))
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
 
 

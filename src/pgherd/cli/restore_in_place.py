@@ -41,6 +41,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
         output.note(
             f"The primary keeps the current data: pgherd restore {name} --back returns to it, --confirm deletes it."
         )
+        output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
         if dry_run:
             return
         question = f"Restore {session.namespace}/{name} on {session.server} to {local_time(timestamp)}?"

@@ -36,6 +36,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         "Archiving": "True",
         "BackedUp": "True",
         "BackupProved": "True",
+        "ReplicationSlots": "True",
     }
     return [
         str(conditions[kind]["message"])

@@ -33,7 +33,7 @@ steps_logger = logging.getLogger("pgherd.controllers.postgresql")
 """Users select the steps in the JSON log by this name."""
 
 PATIENCE = 3
-_ALARMS = ("ReplicaService", "DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved")
+_ALARMS = ("ReplicaService", "DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved", "ReplicationSlots")
 """Conditions that also raise a warning event when they are False, unless the manifest asks for that."""
 
 

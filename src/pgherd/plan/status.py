@@ -25,10 +25,12 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
+from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, Plan
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
+from pgherd.plan.slots import slot_conditions
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
 Status = dict[str, Any]
@@ -103,10 +105,11 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *archive_conditions(facts.observed, facts.previous),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
+        *isolation_conditions(facts.observed, facts.previous),
     )
     summary = _cluster_status(facts, verdicts)
     if summary not in _NOT_CREATED:
-        verdicts += tuple(replica_service_conditions(facts.observed, facts.desired))
+        verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,

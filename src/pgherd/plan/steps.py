@@ -47,6 +47,8 @@ class Step:
     """One effect on the cluster. ``reason`` is shown by ``pgherd plan --why`` and in events."""
 
     reason: str
+    side_effect: str = ""
+    """End of the description of a step that changes or restarts the primary (:mod:`pgherd.plan.slots`)."""
 
     @property
     def impact(self) -> Impact:
@@ -293,7 +295,7 @@ class RestartMember(Step):
         return f"Pod/{self.member}"
 
     def describe(self) -> str:
-        return f"restart PostgreSQL in {self.member}"
+        return f"restart PostgreSQL in {self.member}{self.side_effect}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -334,7 +336,7 @@ class RecreatePod(Delete):
         return _impact_of_restart(primary=self.primary, stops_writes=self.stops_writes)
 
     def describe(self) -> str:
-        return f"recreate {self.subject}"
+        return f"recreate {self.subject}{self.side_effect}"
 
 
 def leaves(tree: Manifest, prefix: str = "") -> list[str]:
@@ -388,4 +390,4 @@ class Switchover(Step):
         return f"Pod/{self.leader}"
 
     def describe(self) -> str:
-        return f"switch over from {self.leader} to {self.candidate}"
+        return f"switch over from {self.leader} to {self.candidate}{self.side_effect}"

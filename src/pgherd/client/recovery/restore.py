@@ -21,7 +21,7 @@ from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
-    "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export",
+    "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export", "enableScheduledJobs",
     "connectionPooler", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
 )  # fmt: skip
@@ -41,6 +41,9 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
     """
     kept = {key: value for key, value in source["spec"].items() if key not in OMITTED_FIELDS}
     kept = with_own_archive(kept, location or Location.of_manifest(source))
+    if kept.get("patroni"):
+        # No consumer would read the copy's slots, so they would fill its volume.
+        kept["patroni"] = {key: value for key, value in kept["patroni"].items() if key != "slots"}
     return {
         "apiVersion": source["apiVersion"],
         "kind": source["kind"],
