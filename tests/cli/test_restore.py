@@ -208,7 +208,7 @@ def test_the_newer_version_has_the_time_between_an_upgrade_and_its_rollback() ->
 def test_the_cost_of_a_temporary_clone_is_shown_first() -> None:
     def backup(name: str, hour: int, parent: str | None, proof: dict[str, object] | None = None) -> dict[str, object]:
         finished = TARGET_TIME.replace(hour=hour, minute=0, second=0).isoformat()
-        sizes = {"compressedSize": 10, "uncompressedSize": 30}
+        sizes = {"compressedSize": 10, "uncompressedSize": 5 if parent else 25, "dataSize": 30 if parent else 25}
         return {"name": name, "finished": finished, "parent": parent, "proof": proof, **sizes}
 
     proved = {"problem": "", "seconds": 90}
