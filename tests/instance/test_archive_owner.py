@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import signal
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -86,6 +87,9 @@ def test_a_copy_leaves_an_archive_without_a_record_to_its_source(pods: Pods) -> 
     archives(source, prefix)
     assert not status(source).keys() & {"conflict", "warning", "problem"}
     assert "belongs to default/origin" in copy.run("pgarchive", "owner")
+    with pytest.raises(subprocess.CalledProcessError) as proof:
+        copy.run(pods.sandbox.python, "-m", "pgherd_instance", "prove-backup")
+    assert "belongs to the cluster default/origin" in f"{proof.value.stdout}{proof.value.stderr}"
 
 
 @pytest.mark.long

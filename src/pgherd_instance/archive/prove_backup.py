@@ -29,6 +29,7 @@ from pgarchive.backup import await_wal
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.ownership.guard import require_owner
 from pgarchive.proof import Proof
 from pgherd_instance.archive import evidence
 from pgherd_instance.archive.integrity import Count, Inconclusive, Unsound, compare_files, examine
@@ -79,6 +80,7 @@ def main(_: Sequence[str]) -> int:
     combine.provide(os.environ, environment.paths)
     try:
         source = _newest(environment)
+        require_owner(source.archive.store)
         backup = source.contents.backups[-1]
         earlier = proof.read(source.archive, backup.name)
         if earlier and not earlier.problem:
