@@ -12,7 +12,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.operations.requests import of_cluster
-from pgherd.client.recovery.archive import ArchiveContent, archive_location
+from pgherd.client.recovery.archive import archive_location
 from pgherd.client.recovery.location import Location, clone_sections
 from pgherd.client.session import Session
 from pgherd.client.views.members import pods_of, read_members, server_version
@@ -74,8 +74,7 @@ async def _archive(session: Session, name: str, resource: Object) -> str:
         return ""
     version = await server_version(await read_members(session, name)) or resource["spec"]["postgresql"]["version"]
     uid, now = resource["metadata"]["uid"], datetime.now(UTC)
-    # An empty content, because a deletion should not wait for a temporary pod.
-    location = await archive_location(session, name, ArchiveContent((), ())) or Location.of_manifest(resource)
+    location = await archive_location(session, name) or Location.of_manifest(resource)
     sections = clone_sections(name, uid, f'"{now:%Y-%m-%dT%H:%M:%S+00:00}"', location)
     clone = ", ".join(f"{key}: {value}" for key, value in sections["clone"].items())
     env = "".join(f"{entry['name']}={entry['value']} in spec.env and " for entry in sections.get("env", ()))

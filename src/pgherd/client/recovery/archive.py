@@ -98,18 +98,13 @@ async def archive_content(session: Session, name: str) -> ArchiveContent:
     return _with_others(current, archives)
 
 
-async def archive_location(session: Session, name: str, content: ArchiveContent | None = None) -> Location | None:
-    """Ask a pod where the cluster archives. None if it has no archive, or no pod can tell.
-
-    ``content`` saves a temporary pod if no container runs.
-    """
+async def archive_location(session: Session, name: str) -> Location | None:
+    """Ask a running container where the cluster archives. None if it has no archive, or none answers."""
     if pod := await _reader(session, name):
         command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
         with contextlib.suppress(KubernetesError):
             done = await execute(session.kube, PODS.at(session.namespace, pod), command)
             return Location.of_script(done.stdout.decode("utf-8", "replace"))
-    with contextlib.suppress(PgherdError):
-        return (content or await archive_content(session, name)).location
     return None
 
 

@@ -111,7 +111,7 @@ async def archive_to_restore(session: Session, name: str, timestamp: datetime) -
         raise PgherdError(f"{name} has no backups: its archive belongs to the cluster {content.foreign}")
     if not content.covers(timestamp):
         require(timestamp, with_other_versions(windows, content))
-    return replace(content, location=await archive_location(session, name, content))
+    return replace(content, location=await archive_location(session, name) or content.location)
 
 
 def with_other_versions(windows: Sequence[Window], content: ArchiveContent) -> Sequence[Window]:
