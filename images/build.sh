@@ -4,6 +4,7 @@
 # than wheels appears in the tag. So do PREVIEWS, which adds versions before their final release, and an ARCHITECTURE
 # (amd64, arm64) other than this machine's, which needs buildah and QEMU's user emulation.
 # NO_CACHE=1 fetches the newest packages. PGDG_MIRROR replaces the address of pgdg, and the file PGDG_KEY its key.
+# EARLIER_IMAGE names a database image whose TimescaleDB libraries the new one keeps.
 # Each image is also saved as build/images/NAME.tar, for machines without a registry, and is loaded into a running
 # cluster of `make kubernetes`. With buildah, mmdebstrap creates a missing base image locally, so the build needs only
 # the Debian and Python package indexes.
@@ -85,6 +86,14 @@ if [ "$tool" = buildah ] && ! buildah inspect --type image "$base" >/dev/null 2>
     rm build/images/base.tar
 fi
 
+build() {
+    case $tool in
+        # crun rejects hybrid cgroups, and a build needs no isolation from its host.
+        buildah) buildah build --quiet --layers --isolation "${BUILDAH_ISOLATION:-chroot}" "$@" . >/dev/null ;;
+        *) "$tool" build "$@" . ;;
+    esac
+}
+
 for name in "$@"; do
     source='' suffix=''
     [ "$name" != postgres ] || source=${POSTGRESQL_SOURCE:-}
@@ -112,14 +121,17 @@ for name in "$@"; do
     fi
     echo "images: building $tag with $tool"
     rm -f "$archive"
+    build "$@"
+    if [ "$name" = postgres ] && [ -n "${EARLIER_IMAGE:-}" ]; then
+        set -- --build-arg "IMAGE=$tag" --build-arg "EARLIER_IMAGE=$EARLIER_IMAGE" -t "$tag" \
+            -t "docker.io/pgherd/$name:$version$suffix" -f images/postgres/earlier.Containerfile
+        [ -z "$foreign" ] || set -- --arch "$architecture" "$@"
+        [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
+        build "$@"
+    fi
     case $tool in
-        buildah)
-            # crun rejects hybrid cgroups, and a build needs no isolation from its host.
-            buildah build --quiet --layers --isolation "${BUILDAH_ISOLATION:-chroot}" "$@" . >/dev/null
-            buildah push --quiet "$tag" "docker-archive:$archive:$tag" ;;
-        *)
-            "$tool" build "$@" .
-            "$tool" save -o "$archive" "$tag" ;;
+        buildah) buildah push --quiet "$tag" "docker-archive:$archive:$tag" ;;
+        *) "$tool" save -o "$archive" "$tag" ;;
     esac
     printf 'images: %s, %s MB unpacked, %s MB compressed\n' "$tag" $(($(stat -c %s "$archive") / 1000000)) \
         $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000))

@@ -54,8 +54,10 @@ jobs:
           .venv/bin/python hack/release build-bundle
       - run: sudo buildah pull docker.io/library/debian:trixie-slim
       - name: Build the images
+        env:
+          EARLIER_IMAGE: ${{ vars.EARLIER_IMAGE }}
         run: >-
-          sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID
+          sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID,EARLIER_IMAGE
           .venv/bin/python hack/release build-images
       - name: Start each image and major version, and create every extension
         run: sudo .venv/bin/python hack/release test-images

@@ -108,3 +108,15 @@ def test_a_version_is_read_with_and_without_quotes(recipe: Recipe, tmp_path: Pat
     (tmp_path / "two.control").write_text("default_version=3\n")
     (tmp_path / "three.control").write_text("relocatable = true\n")
     assert recipe("contents").extensions_in(tmp_path) == {"one": "1.2", "two": "3"}
+
+
+def test_the_newest_earlier_timescale_libraries_are_kept(recipe: Recipe, tmp_path: Path) -> None:
+    earlier = [f"17/lib/timescaledb-2.{minor}.0.so" for minor in range(7, 15)]
+    others = ["17/lib/timescaledb.so", "17/lib/vector.so", "13/lib/timescaledb-2.7.0.so"]
+    for image, files in (("earlier", [*earlier, *others]), ("installed", [earlier[-1], others[0]])):
+        for file in (tmp_path / image / name for name in files):
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.touch()
+    recipe("keep_libraries").keep(tmp_path / "earlier", tmp_path / "installed", tmp_path / "kept")
+    kept = {str(file.relative_to(tmp_path / "kept")) for file in (tmp_path / "kept").rglob("*.so")}
+    assert kept == set(earlier[2:-1])
