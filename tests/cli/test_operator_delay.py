@@ -1,4 +1,4 @@
-"""Commands say so when ``observedGeneration`` does not move."""
+"""Commands say so when ``observedGeneration`` does not move, or when the cluster cannot start."""
 
 from __future__ import annotations
 
@@ -39,3 +39,21 @@ async def test_status_says_that_it_describes_an_earlier_manifest(server: Server)
     ended = await server.pgherd("status", "acid-a")
     assert ended.code == 0
     assert BEHIND in " ".join(ended.err.split())
+
+
+@pytest.mark.usefixtures("changed")
+async def test_a_waiting_command_shows_why_the_pods_do_not_start(
+    server: Server, capsys: pytest.CaptureFixture[str]
+) -> None:
+    error = "acid-a-0 is not healthy (PGVERSION: needs PostgreSQL 15, which is not installed)"
+    degraded = {"type": "Degraded", "status": "True", "reason": "MembersUnhealthy", "message": error}
+    status = {"observedGeneration": 2, "conditions": [{**degraded, "lastTransitionTime": "2026-03-02T12:00:00Z"}]}
+    await server.kube.patch(POSTGRESQLS.at("default", "acid-a"), {"status": status}, subresource="status")
+    printed: list[str] = []
+
+    def is_said() -> bool:
+        printed.extend(capsys.readouterr().err.split())
+        return error in " ".join(printed)
+
+    async with server.invocation.session() as session, reporting_delays(session, "acid-a", patience=0.01):
+        await until(is_said)
