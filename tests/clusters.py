@@ -81,6 +81,9 @@ class Cluster:
     def change(self, **spec: Any) -> None:
         self.api.merge(self.path, {"spec": spec})
 
+    def annotate(self, name: str, value: str | None) -> None:
+        self.api.merge(self.path, {"metadata": {"annotations": {name: value}}})
+
     @property
     def resource(self) -> Any:
         return self.api.get(self.path)

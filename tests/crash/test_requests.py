@@ -21,7 +21,8 @@ REQUESTS = {
     "POST ConfigMap": 1,  # the history
     "PATCH Service": 2,
     "PATCH PodDisruptionBudget": 2,
-    "PATCH StatefulSet": 1,
+    "PATCH StatefulSet": 2,  # the second records that the cluster has data
+    "PATCH fields": 1,  # that step in the history
 }
 """One request for each object. The two objects that a namespace's clusters share are read, created and read again.
 

@@ -12,6 +12,7 @@ import pytest
 
 from clusters import Cluster
 from pgherd.facts.rollout_slots import ROLLOUT_SLOT
+from pgherd.facts.template_check import OVERRIDE, SKIP
 from platforms import Platform, eventually, platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-fleet")]
@@ -40,6 +41,7 @@ def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
     clusters = [Cluster(place.api, name).create(numberOfInstances=1, users={}, databases={}) for name in NAMES]
     for cluster in clusters:
         cluster.wait_settled(members=1)
+        cluster.annotate(OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
     path = f"{place.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator"
     image = place.api.get(path)["configuration"]["docker_image"]
 

@@ -19,6 +19,7 @@ import yaml
 from clusters import Cluster
 from comparison import ForecastStep, apply, compared
 from object_stores import Servers
+from pgherd.facts.template_check import OVERRIDE, SKIP
 from platforms import Platform, eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-changes")]
@@ -150,6 +151,7 @@ def test_waiting_changes_match_their_forecasts(
 
         comparison.forecast({"maintenanceWindows": None, "dockerImage": "missing.invalid/has-it:1"})
         apply(cluster, comparison.resource)
+        cluster.annotate(OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
         eventually(
             lambda: "missing.invalid" in cluster.condition("Degraded").get("message", ""), "a member is unhealthy"
         )

@@ -9,6 +9,7 @@ import pytest
 
 from clusters import Cluster, Writer
 from kubectl import Kubectl, kubectl_path
+from pgherd.facts.template_check import OVERRIDE
 from platforms import ApiRefusal, Platform, eventually
 
 __all__ = ["kubectl_path"]
@@ -41,12 +42,15 @@ def test_eviction_takes_replicas_only(shared: Platform, two: Cluster) -> None:
 
 
 def test_image_that_cannot_be_pulled(two: Cluster) -> None:
-    """This costs one replica until it is corrected, and is reported. No retry affects the other member."""
+    """The check refuses it. Without the check it costs one replica until it is corrected, and is reported."""
     primary, replica = two.primary(), two.replicas()[0]
-    uid = two.uids()[primary]
+    uid, uids = two.uids()[primary], two.uids()
     with Writer(two) as writer:
         writer.progress()
         two.change(dockerImage="registry.invalid/pgherd/postgres:absent")
+        eventually(lambda: "absent failed the check" in two.condition("Progressing").get("message", ""), "held")
+        assert two.uids() == uids
+        two.annotate(OVERRIDE, two.condition("Progressing")["message"].rpartition(f"{OVERRIDE}=")[2])
         eventually(
             lambda: "ImagePullBackOff" in two.condition("Degraded").get("message", ""), "the status says what ails"
         )
@@ -55,6 +59,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         writer.progress()
         two.change(dockerImage=None)
+        two.annotate(OVERRIDE, None)
         eventually(two.healthy, "corrected, it is as before")
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         assert writer.lost() == set()

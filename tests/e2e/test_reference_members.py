@@ -89,6 +89,8 @@ def test_lazy_image(bare: Platform, pair: Cluster) -> None:
     eventually(
         lambda: bare.api.get(path)["spec"]["template"]["spec"]["containers"][0]["image"] == image, "the StatefulSet"
     )
+    unchecked = "the last check of the pod template: its pod was refused"  # this role may not create pods
+    eventually(lambda: unchecked in pair.condition("ConfigurationValid")["message"], "the status says so")
     eventually(pair.healthy, "both are healthy")
     assert pair.uids() == before
     (replica,) = pair.replicas()

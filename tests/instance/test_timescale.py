@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -10,7 +11,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from instance.test_image_check import check
 from instance.test_post_init import conninfo, rows
+from pgherd.postgres.needs import read_needs
 from pgherd_instance.bootstrap import post_init
 from pgherd_instance.config.paths import Paths
 from pgherd_instance.extensions.combine import combine
@@ -72,3 +75,13 @@ def test_a_database_that_cannot_be_updated_is_named_and_stops_no_other(root: Pat
     missing = post_init.run("people", conninfo(server))
     assert missing == {database: [f"library timescaledb-{PREVIOUS}"] for database in ("postgres", "shop")}
     assert rows(server, "SELECT to_regclass('metric_helpers.table_bloat') IS NOT NULL", "plain") == [(True,)]
+
+
+def test_an_image_passes_only_with_the_library_that_the_data_has(root: Path, server: Server) -> None:
+    needs = asyncio.run(read_needs(server.address()))
+    assert check(install(root, PREVIOUS, CURRENT).parent, MAJOR, needs) == (0, "")
+    without = install(root, CURRENT).parent
+    reason = f"database postgres needs the library timescaledb-{PREVIOUS}, which the image lacks"
+    assert check(without, MAJOR, needs) == (1, reason)
+    already_missing = asyncio.run(read_needs(server.address()))
+    assert (already_missing.unchecked, check(without, MAJOR, already_missing)) == ((), (0, reason))

@@ -103,7 +103,7 @@ def _assert_pod_may_go(world: World, step: RecreatePod, *, answers: bool) -> Non
 
 def _assert_object_may_go(observed: Observed, step: Delete, *, deleting: bool) -> None:
     if step.kind == "Pod":
-        assert deleting
+        assert deleting or step.name not in {instance.name for instance in observed.instances}
         return
     child = observed.child(step.kind, step.name, step.namespace)
     assert child is not None

@@ -8,7 +8,8 @@ import pytest
 
 from desired.contexts import context, manifest
 from pgherd.plan.configuration_change import Disruption, consequence
-from plan.worlds import LEADER, PREVIOUS, REPLICA, effects, lines, plan
+from pgherd.plan.planner import plan_cluster
+from plan.worlds import LEADER, PREVIOUS, REPLICA, checked, effects, lines, make_cluster, plan
 
 MOVES: list[tuple[dict[str, Any], str]] = [
     ({"kubernetes_use_configmaps": False}, "kubernetes_use_configmaps"),
@@ -37,7 +38,7 @@ def test_nothing_that_depends_on_discovery_is_changed(options: dict[str, Any], o
 def test_one_pod_may_move(options: dict[str, Any], option: str, desired: int, held: bool) -> None:
     """The pod ends before its successor starts. A second member waits until it has moved."""
     spec, was = {"numberOfInstances": desired}, {"numberOfInstances": 1}
-    made = plan([LEADER], options=options, had={}, spec=spec, was=was)
+    made = plan_cluster(checked(make_cluster([LEADER], options=options, had={}, spec=spec, was=was)))
     assert any(option in line for line in lines(made, "discovery")) is held
     assert bool(effects(made, "pods")) is not held
 
@@ -57,5 +58,6 @@ def test_the_blocked_change_is_forecast(options: dict[str, Any], option: str) ->
 
 
 def test_another_address_may_be_the_same_etcd() -> None:
-    made = plan([LEADER, REPLICA], options={"etcd_host": "two:2379"}, had={"etcd_host": "one:2379"})
+    cluster = make_cluster([LEADER, REPLICA], options={"etcd_host": "two:2379"}, had={"etcd_host": "one:2379"})
+    made = plan_cluster(checked(cluster))
     assert effects(made, "pods") == ["apply StatefulSet/acid-demo"]

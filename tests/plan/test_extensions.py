@@ -11,35 +11,40 @@ import pytest
 
 from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.shared_objects import Node
+from pgherd.facts.template_check import RECORD
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
-from pgherd.plan.members.extensions import CheckExtensions
+from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
-from plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, decoded, lines, make_cluster
+from plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, decoded, lines, make_cluster, written_manifest
 
 IVM: dict[str, Any] = {"extensions": [{"name": "pg_ivm", "image": "ivm:1"}]}
-CHECK = "check the extension images in a separate pod"
+CHECK = "check the new pod template in a separate pod"
+DELETE = "delete the pod that checked the pod template"
+NOTE = f"note {RECORD} on postgresql/acid-demo"
 HELD = "the new pod template is held back: "
-CHECKING = f"{HELD}the extension images are being checked"
+CHECKING = f"{HELD}it is being checked in a separate pod"
 PASSED = {"terminated": {"exitCode": 0}}
 NO_IMAGE = {"waiting": {"reason": "ErrImagePull", "message": "not found"}}
 
 
 def world(spec: dict[str, Any], *members: One, mounts: bool = False, **around: Any) -> World:
     cluster = make_cluster(members or [LEADER], spec=spec, **around)
-    return World(replace(cluster.observed, image_volumes=mounts), cluster.postgresql, cluster.config, cluster.now)
+    return World(
+        replace(cluster.observed, image_volumes=mounts), written_manifest(cluster), cluster.config, cluster.now
+    )
 
 
 def told(made: World) -> list[str]:
-    found = lines(plan_cluster(made.cluster), "extension check", "pods", "rolling update")
+    found = lines(plan_cluster(made.cluster), "template check", "pods", "rolling update")
     return [line if line.startswith(HELD) else line.partition(" (")[0] for line in found]
 
 
 def check(made: World, state: dict[str, Any], phase: str = "Running") -> list[str]:
     """Create the planned check pod with a container state. Return the deliveries that the step offered."""
-    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckExtensions))
+    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckTemplate))
     pod = step.pods[0]
     metadata = {**pod["metadata"], "uid": made.uid(), "creationTimestamp": NOW.isoformat()}
     status = {"phase": phase, "containerStatuses": [{"name": "check", "state": state}]}
@@ -59,7 +64,7 @@ def test_the_forecast_has_the_check_before_the_rolling_update() -> None:
     assert [item.step.describe() for item in ahead.steps] == [
         CHECK,
         "apply StatefulSet/acid-demo",
-        "delete the pod that checked the extension images",
+        DELETE,
         "recreate Pod/acid-demo-1",
         "switch over from acid-demo-0 to acid-demo-1",
         "recreate Pod/acid-demo-0",
@@ -70,13 +75,14 @@ def test_a_failed_check_changes_nothing_until_the_manifest_is_corrected() -> Non
     made = world(IVM, was={})
     assert told(made) == [CHECK, CHECKING]
     assert check(made, {"terminated": {"exitCode": 1, "message": "no files for PostgreSQL 18"}}) == ["copy"]
-    (held,) = told(made)
+    noted, held = told(made)
+    assert noted == NOTE
     assert held.startswith(f"{HELD}spec.extensions failed the check: no files for PostgreSQL 18. To fix: correct")
     assert plan_cluster(made.cluster).blocked[0].alarm
     made.manifest = world({"extensions": [{"name": "pg_ivm", "image": "ivm:2"}]}).manifest
-    assert told(made) == ["delete the pod that checked the extension images", CHECK, CHECKING]
+    assert told(made) == [DELETE, CHECK, CHECKING]
     made.manifest = world({}).manifest
-    assert told(made) == ["delete the pod that checked the extension images"]
+    assert told(made) == [DELETE]
 
 
 def test_image_volumes_are_used_if_they_pass_and_are_then_kept() -> None:
@@ -106,7 +112,7 @@ def test_a_missing_image_is_named_once() -> None:
     made = world(IVM, was={}, mounts=True)
     check(made, NO_IMAGE, "Pending")
     check(made, NO_IMAGE, "Pending")
-    assert told(made)[0].count("ErrImagePull: not found") == 1
+    assert told(made)[-1].count("ErrImagePull: not found") == 1
 
 
 PRELOADS = {"postgresql": {"version": "18", "parameters": {"shared_preload_libraries": "pg_ivm"}}}
@@ -166,19 +172,19 @@ def test_which_removals_are_held(spec: dict[str, Any], member: One, used: str, i
     assert told(removing(spec, member, used=used))[0] == (REMOVAL + used if is_held else CHECK)
 
 
-@pytest.mark.parametrize(("image", "majors"), [("rum:2", ["17", "18"]), ("rum:1", ["18"])])
+@pytest.mark.parametrize(("image", "majors"), [("rum:2", ["18", "17"]), ("rum:1", ["18"])])
 def test_a_replaced_image_must_allow_the_rollback_of_an_upgrade(image: str, majors: list[str]) -> None:
     made = world({"extensions": [RUM | {"image": image}, *IVM["extensions"]]}, UPGRADED, was={"extensions": [RUM]})
-    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckExtensions))
-    assert step.pods[0]["spec"]["containers"][0]["command"][1:] == majors
+    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckTemplate))
+    assert step.pods[0]["spec"]["containers"][0]["args"] == majors
 
 
 def test_an_upgrade_waits_for_the_extensions_and_both_versions_are_checked() -> None:
     made = world(IVM | {"postgresql": {"version": "18"}}, was={"postgresql": {"version": "17"}})
     made.observed = replace(made.observed, children={**made.observed.children, "PostgresOperation": {}})
     steps = [item.step for item in until_settled(made).changes]
-    (step,) = (step for step in steps if isinstance(step, CheckExtensions))
-    assert step.pods[0]["spec"]["containers"][0]["command"] == ["check-extensions", "17", "18"]
+    (step,) = (step for step in steps if isinstance(step, CheckTemplate))
+    assert step.pods[0]["spec"]["containers"][0]["args"] == ["17", "18"]
     names = [type(getattr(step, "step", step)).__name__ for step in steps]
     assert names.index("RecreatePod") < names.index("StartUpgrade")
 

@@ -21,7 +21,7 @@ from pgherd.observe.instances import instances
 from pgherd.plan.members.resize import FALLBACK, KEPT_BUFFERS, FinishResize, ResizePod
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
-from plan.worlds import CRASHING, LEADER, REPLICA, One, decoded, lines, make_cluster, pod
+from plan.worlds import CRASHING, LEADER, REPLICA, One, checked, decoded, lines, make_cluster, pod, written_manifest
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
 NO_DEFAULTS = {f"default_{name}_{half}": "" for name in ("cpu", "memory") for half in ("request", "limit")}
@@ -49,8 +49,9 @@ class Resizing:
 
     def want(self, spec: dict[str, Any]) -> Resizing:
         """Change the manifest, and let the operator write the StatefulSet."""
-        self.world.manifest = make_cluster(self.members, spec=spec, **self.around).postgresql
-        for step in plan_cluster(self.world.cluster).effects:
+        self.world.manifest = written_manifest(make_cluster(self.members, spec=spec, **self.around))
+        self.world.observed = replace(self.world.observed, manifest=self.world.manifest)
+        for step in plan_cluster(checked(self.world.cluster)).effects:
             if isinstance(step, Apply):
                 take_effect(self.world, step)
         controllers_observe(self.world)

@@ -16,7 +16,7 @@ from pgherd.facts.rollout_slots import ROLLOUT_SLOT, rollout_slots
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status import StatusFacts, derive_status
-from plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, effects, make_cluster
+from plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, checked, effects, make_cluster
 
 FIRST = "other clusters roll out the operator change first; pgherd now acid-d skips the wait"
 MORE = (("max_connections", "100", "200"),)
@@ -103,7 +103,7 @@ def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
 def test_a_statefulset_that_has_to_be_replaced_waits_with_its_template() -> None:
     """Immutable fields change with the same configuration."""
     options = {"pod_management_policy": "parallel", "docker_image": "missing-image:1"}
-    made = make_cluster([LEADER, REPLICA], options=options, had={})
+    made = checked(make_cluster([LEADER, REPLICA], options=options, had={}))
     assert effects(plan_cluster(made)) == ["delete StatefulSet/acid-demo, its pods keep running"]
     waiting = replace(made, observed=replace(made.observed, rollout_wait_reason=FIRST))
     assert effects(plan_cluster(waiting)) == []

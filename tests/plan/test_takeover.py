@@ -118,6 +118,12 @@ def test_a_pod_that_is_flagged_already_is_not_flagged_again() -> None:
     ]
 
 
+def test_the_pods_keep_spilo_until_the_new_image_is_checked() -> None:
+    cluster = ZalandoCluster(edit=set_(ST, f"{POD}.containers.0.image", "spilo:old"), check_passed=False)
+    assert not any("rolling update" in line for line in cluster.told)
+    assert cluster.planned.statefulset["spec"]["template"]["spec"]["containers"][0]["image"] == "spilo:old"
+
+
 def test_images_do_not_count_while_upgrades_are_lazy() -> None:
     edit = set_(ST, f"{POD}.containers.0.image", "spilo:old")
     assert ZalandoCluster(edit=edit, options={"enable_lazy_spilo_upgrade": True}).told == []

@@ -26,21 +26,25 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import with_connection_keys
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch, managed_keys
+from pgherd.desired.template_check import desired_check
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgherd.facts.key import Key
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
+from pgherd.facts.needs import Needs
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.reads import READS
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
+from pgherd.forecast.objects import finished_pod
 from pgherd.kube.resources import resource_of
 from pgherd.observe.instances import instances
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import written
 from pgherd.plan.comparison.template import images, template_of, with_digest
+from pgherd.plan.comparison.template_check import candidate
 from pgherd.plan.context import build_context
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.deletion.tear_down import FINALIZER
@@ -152,6 +156,22 @@ def make_cluster(members: Sequence[One], **around: Any) -> Cluster:
     config = configuration(**world.options)
     assert isinstance(observed.manifest, Postgresql)
     return Cluster(observed, config, context(observed, config), NOW)
+
+
+def written_manifest(cluster: Cluster) -> Postgresql:
+    """The manifest as written. That of the context keeps the values that are held back."""
+    assert isinstance(cluster.observed.manifest, Postgresql)
+    return cluster.observed.manifest
+
+
+def checked(cluster: Cluster) -> Cluster:
+    """The cluster after the check of its new pod template has passed, if it needs one."""
+    if not cluster.context.template_check.changes:
+        return cluster
+    passed = finished_pod(desired_check(candidate(cluster.context), Needs()), "uid-of-the-check")
+    pods = {**cluster.observed.children.get("Pod", {}), passed.metadata.name: passed}
+    seen = replace(cluster.observed, children={**cluster.observed.children, "Pod": pods})
+    return replace(cluster, observed=seen, context=context(seen, cluster.config))
 
 
 def plan(members: Sequence[One], **around: Any) -> Plan:

@@ -23,7 +23,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Adopt
-from plan.worlds import NOW, applied, context, decoded
+from plan.worlds import NOW, applied, checked, context, decoded
 
 Objects = dict[str, dict[str, Any]]
 Edit = Callable[[Objects], None]
@@ -38,6 +38,7 @@ class ZalandoCluster:
     options: dict[str, Any] = field(default_factory=dict)
     edit: Edit = lambda live: None
     pods: dict[str, str] = field(default_factory=dict)
+    check_passed: bool = True
 
     @property
     def planned(self) -> Cluster:
@@ -71,7 +72,8 @@ class ZalandoCluster:
         children.setdefault("PodDisruptionBudget", {}).update(self._beyond(observed, config))
         found = instances(observed.pods, observed.patroni, config.kubernetes.pod_role_label)
         observed = replace(observed, instances=found)
-        return Cluster(observed, config, context(observed, config), NOW)
+        cluster = Cluster(observed, config, context(observed, config), NOW)
+        return checked(cluster) if self.check_passed else cluster
 
     def _beyond(self, observed: Observed, config: OperatorConfiguration) -> dict[str, View]:
         """Objects that only pgherd creates already exist, so each test covers only the rest."""

@@ -27,7 +27,7 @@ and patch. Caching it needs list and watch.
 - apiGroups: [pgherd.io]
   resources: [postgresoperations/status]
   verbs: [patch]
-# The operator creates only the pods that check spec.extensions.
+# The operator creates only the pods that check a new image, extensions or options.
 - apiGroups: [""]
   resources: [pods]
   verbs: [create, get, list, watch, patch, delete]

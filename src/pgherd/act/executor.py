@@ -11,18 +11,29 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 
-from pgherd.act import certificates, members, objects, operations, poolers, superuser, transfers, upgrades, volumes
+from pgherd.act import (
+    certificates,
+    members,
+    objects,
+    operations,
+    poolers,
+    superuser,
+    template_check,
+    transfers,
+    upgrades,
+    volumes,
+)
 from pgherd.act.clients import Clients, Target
 from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
+from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -145,8 +156,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await objects.forget_state(clients.kube, step)
         case PatchObject():
             await objects.patch_object(clients.kube, step)
-        case CheckExtensions():
-            await objects.check_extensions(clients.kube, step)
+        case CheckTemplate():
+            await template_check.check_template(clients.kube, step)
         case ResizePod():
             await objects.resize(clients.kube, step)
         case AdjustVolume():

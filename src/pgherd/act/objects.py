@@ -23,7 +23,6 @@ from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.secrets import without_content
-from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, ForgetState, Manifest, PatchObject
 from pgherd.postgres.passwords import draw_password
@@ -176,19 +175,6 @@ async def patch_object(kube: Kube, step: PatchObject) -> None:
             await _patch_only(kube, ref, step.patch, step.uid)
         else:
             await kube.patch(ref, step.patch, subresource=step.subresource, version=step.resource_version)
-
-
-async def check_extensions(kube: Kube, step: CheckExtensions) -> None:
-    """Create the check pod. An API server or a policy may refuse image volumes, so only the last refusal is raised."""
-    for manifest in step.pods:
-        try:
-            with suppress(AlreadyExists):
-                await kube.create(PODS, manifest)
-        except (Forbidden, Invalid):
-            if manifest is step.pods[-1]:
-                raise
-        else:
-            return
 
 
 async def resize(kube: Kube, step: ResizePod) -> None:

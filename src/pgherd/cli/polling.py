@@ -12,11 +12,12 @@ from typing import TypeVar
 
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.output import note
-from pgherd.client.objects import conditions_of
+from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
+from pgherd.plan.image_notices import LACKING
 
 T = TypeVar("T")
 
@@ -54,6 +55,7 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
         present: set[str] = set()
         with suppress(Unreachable, Overloaded):
             if await reached():
+                _warn_of_missing_files(await find(session, cluster))
                 return
             message = conditions_of(await find(session, cluster)).get("Progressing", {}).get("message")
             members = (await read_members(session, cluster, ask_patroni=False)).rows
@@ -62,6 +64,13 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
             note(f"  {line}")
         said = present or said
         await asyncio.sleep(LONG_PAUSE)
+
+
+def _warn_of_missing_files(resource: Object) -> None:
+    """Repeat the status's warning if restored data needs an extension or a library that the image lacks."""
+    message = str(conditions_of(resource).get("ConfigurationValid", {}).get("message") or "")
+    if LACKING in message:
+        note(f"warning: {message[message.index(LACKING) :]}", style="yellow")
 
 
 async def is_ready(session: Session, cluster: str) -> bool:

@@ -18,6 +18,7 @@ from pgherd.facts.declared import NOTHING_DECLARED, Declared
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.teams import Teams
+from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
 
 T = TypeVar("T")
@@ -71,7 +72,7 @@ class Context:
     ``backup_secret_keys``
         keys of the Secret ``logical_backup_cronjob_environment_secret``; ``None`` = there is no such Secret.
     ``pod_version``
-        ``PGVERSION`` of the pods that exist, which stays (:mod:`pgherd.desired.version`); empty for a new cluster.
+        ``PGVERSION`` of the pods that exist, which stays (:mod:`pgherd.desired.version`); empty if there is no data.
     ``server_version``
         major version of the data, as reported by a running server; empty if unknown.
     ``statefulset_exists``
@@ -104,7 +105,9 @@ class Context:
     ``held_extensions``
         entry that was removed from ``spec.extensions`` → why it stays; ``postgresql`` still has it.
     ``rollback_version``
-        version of the data from before an upgrade, if the check of the extensions must cover it.
+        version of the data from before an upgrade, if the check of the pod template must cover it.
+    ``template_check``
+        until it clears a new image or new extensions, ``postgresql`` has those of the members.
     ``image_volumes``
         ``spec.extensions`` are mounted as image volumes, instead of being copied by init containers.
     ``stream_names``
@@ -142,6 +145,7 @@ class Context:
     held_extensions: Mapping[str, str] = field(default_factory=dict)
     rollback_version: str = ""
     image_volumes: bool = False
+    template_check: TemplateCheck = NO_CHECK
 
     @property
     def name(self) -> str:

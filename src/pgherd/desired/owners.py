@@ -10,16 +10,18 @@ def owner_references(ctx: Context) -> list[Manifest]:
     """``OWN``. Claims, service accounts, role bindings and objects of other namespaces never get it."""
     owners: list[Manifest] = [without_nulls(owner) for owner in ctx.postgresql.metadata.owner_references or ()]
     if ctx.config.kubernetes.enable_owner_references and all(owner.get("uid") != ctx.uid for owner in owners):
-        owners.append(
-            {
-                "apiVersion": "acid.zalan.do/v1",
-                "kind": "postgresql",
-                "name": ctx.name,
-                "uid": ctx.uid,
-                "controller": True,
-            }
-        )
+        owners.append(controller_reference(ctx))
     return owners
+
+
+def controller_reference(ctx: Context) -> Manifest:
+    return {
+        "apiVersion": "acid.zalan.do/v1",
+        "kind": "postgresql",
+        "name": ctx.name,
+        "uid": ctx.uid,
+        "controller": True,
+    }
 
 
 def child_metadata(

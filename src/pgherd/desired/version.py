@@ -1,7 +1,7 @@
 """The major version passed to pods, and the upgrade target (spec objects 4.4).
 
 Invariant: a cluster's version is that of its data, known only from a running server or the data directory.
-``PGVERSION`` sets the version of a new cluster. In an existing cluster it changes only after an upgrade, so editing the
+``PGVERSION`` sets the version of a new cluster. Once there is data, it changes only after an upgrade, so editing the
 manifest recreates no pods (:func:`pgherd.plan.context.build_context`).
 """
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.extensions import Extension
 from pgherd.facts.pods import PodSpec
 from pgherd.facts.shared_objects import Node
@@ -37,8 +38,8 @@ class Delivered:
 
 
 def delivered(spec: PodSpec) -> Delivered:
-    """Read the extensions of a database pod or its template."""
-    container = next((container for container in spec.containers if container.extensions), None)
+    """Read the image and the extensions of a database pod or its template."""
+    container = next((container for container in spec.containers if container.name == DATABASE_CONTAINER), None)
     if container is None:
         return Delivered()
     mounted = any(volume.image is not None and volume.name.startswith("extension-") for volume in spec.volumes)

@@ -20,6 +20,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.logins import PendingLogin
 from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
+from pgherd.facts.needs import Needs
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
@@ -60,6 +61,7 @@ class Observed:
     ``gates``: the pooler gates that have reported their settings.
     ``refused_parameters``: manifest parameter → why the server would not start with it.
     ``used_extensions``: entry that was removed from ``spec.extensions`` → why the databases may still need it.
+    ``needs``: what the data needs from the image; read only when a new image is about to be checked.
     ``learned``: ownership returned by this process's applies, where the server's field sets are not the published
     ones; without it such an object would be applied in every pass, without end.
     """
@@ -87,6 +89,7 @@ class Observed:
     unread: Mapping[str, str] = field(default_factory=dict)
     refused_parameters: Mapping[str, str] = field(default_factory=dict)
     used_extensions: Mapping[str, str] = field(default_factory=dict)
+    needs: Needs | Unknown = NOT_ASKED
     gates: tuple[Gate, ...] = ()
 
     def child(self, kind: str, name: str, namespace: str = "") -> View | None:

@@ -18,7 +18,7 @@ Seconds = Mapping[str, float]
 DEFAULTS: Seconds = MappingProxyType(
     {
         "RecreatePod": 30.0,
-        "CheckExtensions": 15.0,
+        "CheckTemplate": 15.0,
         "ResizePod": 2.0,
         "RestartMember": 5.0,
         "Switchover": 5.0,

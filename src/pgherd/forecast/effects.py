@@ -25,12 +25,12 @@ from pgherd.forecast import databases
 from pgherd.forecast.members import lead, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
 from pgherd.forecast.world import World
+from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import GrantMembership, RevokeMembership, SqlStep
-from pgherd.plan.members.extensions import CheckExtensions
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -129,7 +129,7 @@ def take_effect(world: World, step: Step) -> None:
                 world.remove(kind, step.namespace, name)
         case PatchObject():
             _patch(world, step)
-        case CheckExtensions() | ResizePod():
+        case CheckTemplate() | ResizePod():
             _succeed(world, step)
         case CreateOperation():
             world.put("PostgresOperation", applied(step.manifest, None, world.uid()))
@@ -170,9 +170,9 @@ def _adopt(world: World, step: Adopt) -> None:
     )
 
 
-def _succeed(world: World, step: CheckExtensions | ResizePod) -> None:
+def _succeed(world: World, step: CheckTemplate | ResizePod) -> None:
     """Finish the work of a node. In the model, every check passes and every node has room."""
-    if isinstance(step, CheckExtensions):
+    if isinstance(step, CheckTemplate):
         world.put("Pod", finished_pod(step.pods[0], world.uid()))
         return
     marks = {"annotations": {TEMPLATE_DIGEST: step.request.template, RESIZE: None}}

@@ -19,6 +19,7 @@ from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.immutable import with_live_claim_labels
 from pgherd.plan.comparison.managed_keys import with_record
+from pgherd.plan.comparison.no_data import with_no_data
 from pgherd.plan.comparison.template import with_change, with_digest
 from pgherd.plan.credentials import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import with_contested
@@ -42,6 +43,7 @@ class Cluster:
         """
         manifest = with_record(self.observed, self.context, with_digest(desired_statefulset(self.context)))
         manifest = with_contested(self.context, with_declared(self.observed, self.context, manifest))
+        manifest = with_no_data(self.observed, self.context, manifest)
         current = self.observed.statefulset
         if current is None:
             return manifest

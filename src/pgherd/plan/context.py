@@ -23,10 +23,11 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
 from pgherd.facts.upgrades import SCRIPT
 from pgherd.plan.comparison.declared import declared
-from pgherd.plan.comparison.extensions import with_delivery
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
+from pgherd.plan.comparison.no_data import never_started
+from pgherd.plan.comparison.template_check import with_template_check
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.takeover import was_taken_over
@@ -65,7 +66,7 @@ def build_context(
         has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
-    bare = with_delivery(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
+    bare = with_template_check(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)
     access = SecretAccess(observed, config, desired)
@@ -86,11 +87,13 @@ def build_context(
 
 
 def _pod_version(observed: Observed) -> str:
-    """Return the value for ``PGVERSION``.
+    """Return the value for ``PGVERSION``; empty while the manifest decides, because there is no data.
 
     After an upgrade with Spilo it must match the data, because new members copy the data with that version's binaries.
     pgherd's image asks the other members instead (``pgherd_instance.main.cluster_version``).
     """
+    if never_started(observed):
+        return ""
     if any(SCRIPT in instance.annotations for instance in observed.instances):
         return max(observed.pod_version, observed.server_version, key=lambda version: int(version or 0))
     return observed.pod_version

@@ -28,7 +28,6 @@ from pgherd.api.operation import Phase
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.extensions import is_unproven
 from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, role_change
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
@@ -37,7 +36,8 @@ from pgherd.plan.members.resize import plan_resizes
 from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
-from pgherd.plan.members.statefulset import NEW_TEMPLATE, plan_pods
+from pgherd.plan.members.statefulset import plan_pods
+from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations import transfer
 from pgherd.plan.operations.operations import Queue, plan_operations
 from pgherd.plan.plan import Blocked
@@ -152,8 +152,8 @@ class Pass(Cluster):
         )
 
     def _template_is_held(self) -> bool:
-        """True if the new pod template waits for a rollout slot, a missing object or the check of its extensions."""
-        if is_unproven(self.observed, self.context):
+        """True if the new pod template waits for a rollout slot, a missing object or its check."""
+        if self.context.template_check.holds_changes:
             return True
         if not self.observed.rollout_wait_reason and not self.observed.named.missing:
             return False

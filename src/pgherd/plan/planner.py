@@ -46,8 +46,8 @@ from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
-from pgherd.plan.members.extensions import plan_extension_check
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
+from pgherd.plan.members.template_check import plan_template_check
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -64,13 +64,14 @@ class Concern:
     """One part of a cluster that is reconciled as a unit.
 
     ``needs`` are the concerns whose failure makes this one pointless or dangerous. With ``independent``, a failed step
-    does not stop the concern's other steps.
+    does not stop the concern's other steps. With ``gate``, a blocked change also skips the concerns that need this one.
     """
 
     name: str
     plan: Callable[[Pass], Iterable[Step | Blocked]]
     needs: tuple[Concern, ...] = ()
     independent: bool = False
+    gate: bool = False
 
 
 # Dependencies are variables bound in this list, so a misspelled or forward reference is a NameError at import.
@@ -86,7 +87,7 @@ CONCERNS = (
     Concern("stale primaries", plan_stale_primaries, independent=True),
     # Not independent: if a member cannot join the replica Service, no other member leaves it.
     Concern("replica reads", plan_replica_reads),
-    discovery := Concern("discovery", plan_discovery),
+    discovery := Concern("discovery", plan_discovery, gate=True),
     # Records the template on each pod, which would be wrong if that template cannot be written.
     marks := Concern("marks", plan_marks, needs=(discovery,)),
     # Adopted objects count as up to date, which they are not if the discovery settings differ.
@@ -111,7 +112,7 @@ CONCERNS = (
     # With other labels it would block no traffic, or all of it.
     Concern("network policy", plan_network_policy, needs=(discovery,)),
     # Its pod does not start without the account. The pods wait for the result.
-    Concern("extension check", plan_extension_check, needs=(account,), independent=True),
+    Concern("template check", plan_template_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
     # - discovery: members with different settings cannot find each other.
@@ -181,7 +182,7 @@ def plan_cluster(cluster: Cluster) -> Plan:
         possible = left_out.isdisjoint(needs)
         section = replace(_section(concern, this) if possible else Section(concern.name), needs=needs)
         sections.append(section)
-        if not possible or section.fault is not None:
+        if not possible or section.fault is not None or (concern.gate and section.blocked):
             left_out.add(concern.name)
     return Plan(cluster.observed.key, tuple(sections))
 

@@ -7,6 +7,7 @@ configuration that breaks members reaches only a few clusters.
 from __future__ import annotations
 
 from pgherd.api.windows import WindowOperation
+from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked, Plan
 from pgherd.plan.steps import Apply, Impact
@@ -28,9 +29,10 @@ def after_others(cluster: Cluster, subject: str) -> Blocked | None:
 
 
 def needs_rollout_slot(plan: Plan) -> bool:
-    """True if the plan disconnects clients, now or in a later pass."""
+    """True if the plan disconnects clients, now or in a later pass. A check comes right before that."""
     return any(
-        (isinstance(step, Apply) and step.changes_template)
+        isinstance(step, CheckTemplate)
+        or (isinstance(step, Apply) and step.changes_template)
         or (section.concern in UNASKED and step.impact not in (Impact.NONE, Impact.RELOAD))
         for section in plan.sections
         for step in section.steps

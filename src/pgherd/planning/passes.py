@@ -18,12 +18,12 @@ from pgherd.desired.advice.advice import advice
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
-from pgherd.desired.extension_check import own_libraries
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.patroni.unusable_parameters import unusable_parameters
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
+from pgherd.desired.template_check import own_libraries
 from pgherd.desired.unhandled import unhandled_fields
 from pgherd.errors import Fault, ManifestError, Misnamed
 from pgherd.facts.catalogs import Catalogs
@@ -37,6 +37,7 @@ from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions
 from pgherd.observe.manifest import read_status
+from pgherd.observe.needs import observe_needs
 from pgherd.observe.source import ask
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
@@ -44,7 +45,9 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.held_extensions import removed_extensions
 from pgherd.plan.context import build_context
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
+from pgherd.plan.image_notices import image_notices
 from pgherd.plan.leadership.cluster_role import role_change
+from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
@@ -89,6 +92,7 @@ class PlannedPass:
             complaints.append(Notice("ObjectMissing", self.observed.named.missing))
         if isinstance(self.observed.named.certificate, Fault):
             complaints.append(Notice("CertificateNotVerified", self.observed.named.certificate))
+        complaints += image_notices(self.observed, self.context)
         return (*advice(self.context), *complaints)
 
     @property
@@ -165,6 +169,8 @@ async def plan_pass(
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
     addresses = superuser_addresses(observed, context)
+    if databases.access and asks_for_needs(observed, context):
+        observed = replace(observed, needs=await observe_needs(addresses))
     catalogs = await databases.observe(observed, context, addresses)
     observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)

@@ -17,9 +17,9 @@ _PROVIDED = """
 SELECT pg_read_file(file) FROM pg_config, concat(setting, '/declared-extensions.json') AS file
 WHERE name = 'SHAREDIR' AND (pg_stat_file(file, true)).size > 0
 """
-_DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
-_RUNNING = "the parameter shared_preload_libraries"
-_SERVER = """
+DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
+RUNNING = "the parameter shared_preload_libraries"
+LOADED = """
 SELECT 'the parameter ' || name, setting FROM pg_settings WHERE name LIKE '%%\\_preload\\_libraries'
 UNION SELECT 'ALTER SYSTEM SET ' || name, setting FROM pg_file_settings
 WHERE name LIKE '%%\\_preload\\_libraries' AND sourcefile LIKE '%%/postgresql.auto.conf'
@@ -31,6 +31,7 @@ WHERE setting ~ '^\\w+_preload_libraries='
 UNION SELECT 'replication slot ' || slot_name, plugin::text FROM pg_replication_slots WHERE plugin IS NOT NULL
 ORDER BY 1
 """
+"""Returns each setting or slot that loads libraries, and their names."""
 _FUNCTIONS = """
 SELECT min(proname::text), probin FROM pg_proc
 WHERE probin IS NOT NULL AND NOT EXISTS (
@@ -61,8 +62,8 @@ async def read_uses(address: Address, removed: Sequence[Extension], libraries: s
         provided = next((json.loads(text) for (text,) in await fetch(connection, _PROVIDED)), {})
         if not any(one.name in provided for one in removed):
             return {}
-        databases = [name for (name,) in await fetch(connection, _DATABASES)]
-        loaded = [("spec.postgresql.parameters", libraries), *await fetch(connection, _SERVER)]
+        databases = [name for (name,) in await fetch(connection, DATABASES)]
+        loaded = [("spec.postgresql.parameters", libraries), *await fetch(connection, LOADED)]
     uses = [use for user, names in loaded for use in _libraries(user, names)]
     for database in databases:
         async with connect(replace(address, database=database)) as connection:
@@ -76,7 +77,7 @@ async def read_uses(address: Address, removed: Sequence[Extension], libraries: s
 def _of(entry: Extension, files: Mapping[str, Sequence[str]], uses: Sequence[_Use]) -> Iterator[str]:
     """Yield the uses of one entry. Its own ``preload`` is no use, because that is removed with it."""
     for use in uses:
-        if use.name in files[use.kind] and not (use.user == _RUNNING and use.name in (entry.preload or ())):
+        if use.name in files[use.kind] and not (use.user == RUNNING and use.name in (entry.preload or ())):
             yield str(use)
 
 

@@ -12,7 +12,6 @@ from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.replicas import replica_count
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.extensions import is_unproven
 from pgherd.plan.steps import Step
 
 
@@ -23,7 +22,7 @@ def plan_logical_backup(cluster: Cluster) -> Iterator[Step]:
 
 
 def plan_backup_proof(cluster: Cluster) -> Iterator[Step]:
-    if is_unproven(cluster.observed, cluster.context):
+    if cluster.context.template_check.holds_template:
         return  # a Job with an image that cannot be pulled would block all later ones
     manifest = desired_proof_job(cluster.context)
     if manifest is not None and (replica_count(cluster.context) or cluster.live(manifest) is not None):

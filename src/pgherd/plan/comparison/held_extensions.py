@@ -15,6 +15,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import troubles
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.comparison.extensions import entries_in_effect
+from pgherd.plan.comparison.no_data import never_started
 
 
 def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Extension]:
@@ -46,7 +47,7 @@ def with_held_extensions(observed: Observed, ctx: Context) -> Context:
 
 
 def _why_held(observed: Observed, entry: Extension) -> str:
-    if _stops_every_pod(observed, entry):
+    if never_started(observed) or _stops_every_pod(observed, entry):
         return ""
     if reason := observed.used_extensions.get(entry.name):
         return reason

@@ -28,7 +28,6 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
-from pgherd.desired.extension_check import NAME_SUFFIX
 from pgherd.desired.names import (
     backup_job_names,
     critical_budget_name,
@@ -36,6 +35,7 @@ from pgherd.desired.names import (
     primary_budget_name,
     proof_job_name,
 )
+from pgherd.desired.template_check import NAME_SUFFIX
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by

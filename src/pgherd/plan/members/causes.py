@@ -10,11 +10,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
+from pgherd.desired.version import desired_version
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
 from pgherd.facts.members import Member
 from pgherd.facts.pods import Pod
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.comparison.template import CHANGE, images, template_of
 from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
@@ -147,13 +149,22 @@ def _bootstrap_reason(cluster: Cluster, instance: Instance) -> str:
     pod is recreated only between two attempts.
     """
     pod, statefulset = cluster.observed.child("Pod", instance.name), cluster.observed.statefulset
-    if not isinstance(pod, Pod) or statefulset is None or cluster.config.etcd_host or is_initialized(cluster):
+    if not isinstance(pod, Pod) or statefulset is None:
+        return ""
+    if instance.trouble and not instance.running and _has_other_version(pod, desired_version(cluster.context)):
+        return BOOTSTRAP.reason("the major version")
+    if is_initialized(cluster) or (cluster.config.etcd_host and not never_started(cluster.observed)):
         return ""
     container, revision = pod.container(DATABASE_CONTAINER), pod.metadata.labels.get(REVISION)
     has_failed = container is not None and container.restart_count > 0 and container.state.running is None
     if not has_failed or not revision or revision == statefulset.status.update_revision:
         return ""
     return BOOTSTRAP.reason()
+
+
+def _has_other_version(pod: Pod, version: str) -> bool:
+    """True if the pod was created before ``PGVERSION`` was corrected. Another member may have started since."""
+    return any(container.version not in ("", version) for container in pod.spec.containers)
 
 
 def _drain_reason(cluster: Cluster, instance: Instance) -> str:

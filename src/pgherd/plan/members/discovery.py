@@ -5,7 +5,8 @@ disruption budgets and StatefulSet select. A change to ``kubernetes_use_configma
 reach one pod at a time. Some members would see no leader, and Services would select no pod. All dependent objects are
 therefore left unchanged, and the option is reported.
 
-The change is allowed for a cluster with at most one pod, because the old pod stops before the new one starts.
+The change is allowed for a cluster with at most one pod, because the old pod stops before the new one starts, but only
+together with its pod template. It is also allowed while no pod of a cluster that never started runs.
 """
 
 from __future__ import annotations
@@ -17,40 +18,54 @@ from pgherd.desired.pods.volumes import POSTGRES
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.steps import Manifest, Step
+from pgherd.plan.comparison.no_data import never_started
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import Manifest
 
 _FIX = "revert it; it can only be changed while every cluster has at most one pod"
 
 
-def plan_discovery(cluster: Cluster) -> Iterator[Step]:
-    """Raise ManifestError if these settings change for a cluster with several pods. Yields no steps."""
-    current = cluster.observed.statefulset
-    if current is None:
-        return
-    present = {
+def plan_discovery(cluster: Cluster) -> Iterator[Blocked]:
+    """Raise ManifestError if these settings change for several pods. Block them while the pod template is checked."""
+    if faults := refused_moves(cluster):
+        raise ManifestError(f"postgresql {cluster.observed.key}", faults)
+    present = _present(cluster) if cluster.context.template_check.holds_template else None
+    if present is not None and (options := _changed(present, cluster.statefulset)):
+        yield Blocked(f"the change of {' and '.join(options)}", "it applies together with the new pod template")
+
+
+def refused_moves(cluster: Cluster) -> list[Fault]:
+    """Return a problem for each setting that cannot change in this cluster. Raises ManifestError."""
+    present = _present(cluster)
+    return moves(present, cluster.statefulset) if present is not None else []
+
+
+def _present(cluster: Cluster) -> Manifest | None:
+    """Return the relevant parts of the live StatefulSet; None if no member depends on them."""
+    observed, current = cluster.observed, cluster.observed.statefulset
+    if current is None or (never_started(observed) and not any(one.running for one in observed.instances)):
+        return None
+    return {
         "spec": {
-            "replicas": max(current.spec.replicas, len(cluster.observed.instances)),
+            "replicas": max(current.spec.replicas, len(observed.instances)),
             "selector": {"matchLabels": current.spec.selector.match_labels},
             "template": fields(current.spec.template),
         }
     }
-    if faults := moves(present, cluster.statefulset):
-        raise ManifestError(f"postgresql {cluster.observed.key}", faults)
-    yield from ()
 
 
 def moves(present: Manifest, desired: Manifest) -> list[Fault]:
     """Return a problem for each setting that differs between two StatefulSets; none for at most one pod."""
-    old_place, new_place = _place(present["spec"]), _place(desired["spec"])
     if max(present["spec"]["replicas"], desired["spec"]["replicas"]) <= 1:
         return []
     problem = "differs from the value in this cluster's running pods, so old and new pods would not find each other"
-    return [
-        Fault(f"configuration.{option}", problem, _FIX)
-        for option in new_place
-        # A setting that is missing on either side is not known to differ.
-        if None not in (old_place[option], new_place[option]) and old_place[option] != new_place[option]
-    ]
+    return [Fault(f"configuration.{option}", problem, _FIX) for option in _changed(present, desired)]
+
+
+def _changed(present: Manifest, desired: Manifest) -> list[str]:
+    """Return the options that differ. A setting that is missing on either side is not known to differ."""
+    old, new = _place(present["spec"]), _place(desired["spec"])
+    return [option for option in new if None not in (old[option], new[option]) and old[option] != new[option]]
 
 
 def _place(spec: Mapping[str, Any]) -> dict[str, Any]:

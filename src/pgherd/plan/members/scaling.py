@@ -5,7 +5,7 @@ Invariant: the leader and the desired number of healthy copies survive.
 Scaling up is immediate, except that members with retained data start before empty ones
 (:mod:`pgherd.plan.volumes.kept_data`). Scaling down removes one member at a time, and a StatefulSet always removes the
 highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is unknown
-(spec lifecycle W-13).
+(spec lifecycle W-13), unless the cluster has never had data.
 
 A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
 immediate. Hibernation first scales down to member 0 (:mod:`pgherd.plan.members.hibernation`).
@@ -22,6 +22,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.members.hibernation import wakes_alone
@@ -99,6 +100,8 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
         yield Wait(reason="the StatefulSet is recreated before members are removed", seconds=RECHECK)
     elif any(instance.ordinal >= current for instance in observed.instances):
         yield Wait(reason=STILL_THERE, seconds=RECHECK)
+    elif never_started(observed):
+        return
     elif leader is None:
         yield Blocked(subject, "Patroni reports no leader")
         yield Wait(reason="the leader is not known", seconds=RECHECK)

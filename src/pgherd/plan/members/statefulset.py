@@ -15,9 +15,9 @@ from pgherd.plan.apply import difference, is_foreign, taken_over_reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.members.extensions import CHECKING, why_unproven
 from pgherd.plan.members.hibernation import plan_mark
 from pgherd.plan.members.scaling import Scale
+from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import after_others
@@ -27,7 +27,6 @@ from pgherd.plan.volumes.stale_state import plan_stale_state
 
 RECHECK = 5.0
 RECHECK_MISSING = 10.0
-NEW_TEMPLATE = "the new pod template"
 
 
 def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
@@ -37,10 +36,10 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if current is not None and current.metadata.deleting:
         yield Wait(reason="the StatefulSet is being replaced", seconds=RECHECK)
         return
-    if reason := why_unproven(cluster):
-        yield Blocked(NEW_TEMPLATE, reason, alarm=reason != CHECKING)
-        return
+    check = cluster.context.template_check
     renews = current is not None and is_new_template(current, manifest)
+    if check.holds_template or (renews and check.holds_changes):
+        return  # the concern of the check reports why
     held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if renews else None
     if current is not None and (field := immutable_difference(current, manifest)):
         yield from (held,) if held else _replace(current, field)

@@ -20,6 +20,7 @@ from pgherd.desired.version import raised_version
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.template_check import Outcome
 from pgherd.facts.upgrades import UpgradeReport, upgrades_by_script
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
@@ -128,6 +129,8 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending("the cluster is a standby until it is promoted", recheck=False)
     if kept := kept_already(cluster, "upgrade", unique_only=True):
         return failed(kept) if only_check else pending(kept, recheck=False)
+    if cluster.context.template_check.outcome is Outcome.PENDING:
+        return pending("the check of the new pod template comes first")
     if lacking := lacking_members(cluster.observed, cluster.context):
         return pending(f"the rolling update for spec.extensions comes first: {', '.join(lacking)}")
     waits = not only_check and not is_logical(operation)

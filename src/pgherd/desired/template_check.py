@@ -1,0 +1,181 @@
+"""The pod that tries a new image, new extensions or new options before any member gets them.
+
+It has a member's image, variables, placement and security settings, but no data, no Secrets, no API token and no labels
+by which Services find members. Its name depends on everything that it tries, so a result is never used for another
+change.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from hashlib import blake2b
+
+from pgherd.desired.annotations import shared_pod_annotations
+from pgherd.desired.context import Context
+from pgherd.desired.labels import full_labels
+from pgherd.desired.manifest import Manifest, present
+from pgherd.desired.owners import child_metadata, controller_reference
+from pgherd.desired.patroni.spilo_configuration import compact_json
+from pgherd.desired.pods.affinity import node_affinity, tolerations
+from pgherd.desired.pods.bootstrap_environment import jobs_environment
+from pgherd.desired.pods.environment import Environment, appended, escaped, user_variable, variable
+from pgherd.desired.pods.extensions import extension_containers, extension_volumes, extensions_value
+from pgherd.desired.pods.postgres_environment import DATA_PATH, postgres_environment
+from pgherd.desired.pods.security import container_security, pod_security
+from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
+from pgherd.facts.extensions import VARIABLE
+from pgherd.facts.needs import Needs
+from pgherd.facts.template_check import UNCHECKED
+
+CONTAINER = "check"
+NAME_SUFFIX = r"-(check|extensions)-[0-9a-f]{8}(-mount|-copy)?"
+"""Also matches the pods of earlier releases, so that they are deleted."""
+_RESOURCES = {"requests": {"cpu": "100m", "memory": "100Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
+_SCRATCH = {"scratch": DATA_PATH, "writable-run": "/run", "writable-tmp": "/tmp"}
+_NOT_PASSED = ("CLONE_", "STANDBY_", "SSL_", "PGDATA", "PGHOME", "PGLOG", "RW_DIR", "TMPDIR", "PGVERSION")
+"""Beginnings of variables that hold credentials, matter only to a bootstrap, or name volumes that this pod lacks."""
+_FILES = {"extension": "{}.control", "library": "{}.so"}
+PROGRAM = """
+if command -v check-image >/dev/null; then exec check-image "$@"; fi
+root=$PGHERD_POD_ROOT installed=$PGHERD_POD_ROOT/usr/lib/postgresql
+end() { printf %s "$2" >"$root/dev/termination-log"; exit "$1"; }
+if [ ! -d "$installed" ]; then
+  command -v patroni >/dev/null || [ -e "$root/launch.sh" ] || end 1 "the image has neither PostgreSQL nor Patroni"
+  end 0 "the image has no check program, and no PostgreSQL in /usr/lib/postgresql"
+fi
+for major; do [ -x "$installed/$major/bin/postgres" ] || end 1 "the image has no PostgreSQL $major"; done
+python=$root/opt/pgherd/bin/python
+if [ -n "$ETCD_HOST" ] && [ -z "$DCS_ENABLE_KUBERNETES_API" ] && [ -x "$python" ]; then
+  "$python" -c 'import patroni.dcs.etcd' || end 1 "the image has no client for etcd; remove the option etcd_host"
+fi
+if command -v check-extensions >/dev/null; then
+  check-extensions "$@" || exit
+elif [ -n "$PGHERD_EXTENSIONS" ]; then
+  end 1 "the image does not support spec.extensions"
+fi
+command -v find >/dev/null || end 0 "the image has no check program, so only its major versions were compared"
+places="$installed/$1 $root/usr/share/postgresql/$1 $root/opt/extensions"
+missing=$(printf '%s\\n' "$PGHERD_FILES" | while read -r file need; do
+  [ -z "$file" ] || find -L $places -name "$file" 2>/dev/null | grep -q . || printf '%s; ' "$need"
+done)
+[ -z "$missing" ] || end 1 "$missing"'the image lacks these files'
+end 0 "the image has no check program, so only the names of its files were compared with the data"
+"""
+"""Runs the image's check (``pgherd_instance.extensions.check``). Spilo and earlier releases lack it, so there the
+script looks for the files instead. Exit status 1 is a refusal. The termination message has the reason or a warning."""
+
+
+def postgres_image(ctx: Context) -> str:
+    return ctx.postgresql.spec.docker_image or ctx.config.docker_image
+
+
+def own_libraries(ctx: Context) -> str:
+    """Return the libraries that the manifest's parameters load, separated by commas."""
+    parameters = ctx.postgresql.spec.postgresql.parameters or {}
+    names = ("shared_preload_libraries", "session_preload_libraries")
+    return ",".join(value for name, value in parameters.items() if name.lower() in names and value.strip())
+
+
+def option_variables(ctx: Context) -> dict[str, str]:
+    """Return the variables that the operator's configuration gives the check. Raises ManifestError."""
+    own = [*map(user_variable, ctx.postgresql.spec.env or ()), *jobs_environment(ctx)]
+    return {
+        entry["name"]: entry.get("value", "")
+        for entry in _member_variables(ctx)
+        if "valueFrom" not in entry and entry not in own and entry["name"] not in ("SPILO_CONFIGURATION", VARIABLE)
+    }
+
+
+def change_digest(ctx: Context) -> str:
+    """Identify the desired change. The result does not depend on whether a member runs. Raises ManifestError."""
+    return _digest(ctx.uid, postgres_image(ctx), extensions_value(ctx), own_libraries(ctx), option_variables(ctx))
+
+
+def check_name(ctx: Context, *, image_volumes: bool) -> str:
+    """Raises ManifestError."""
+    digest = _digest(change_digest(ctx), _majors(ctx), ctx.postgresql.spec.env, pod_security(ctx))
+    delivery = ("-mount" if image_volumes else "-copy") if ctx.postgresql.spec.extensions else ""
+    return f"{ctx.name}-check-{digest}{delivery}"
+
+
+def _digest(*parts: object) -> str:
+    return blake2b(repr(parts).encode(), digest_size=4).hexdigest()
+
+
+def _majors(ctx: Context) -> list[str]:
+    """Return the version of the data, then those of a possible rollback and of a pending upgrade.
+
+    ``PGVERSION`` stays the same after an upgrade. So if no server runs and the manifest has another version, the data's
+    version is unknown, and only extensions are tried with it.
+    """
+    present_version, target = ctx.server_version or desired_version(ctx), upgrade_target(ctx)
+    has_extensions = bool(ctx.postgresql.spec.extensions)
+    if not ctx.server_version and present_version != target and not has_extensions:
+        return []
+    upgrades = has_extensions or (may_upgrade(ctx) and not ctx.is_standby)
+    pending = max(present_version, target, key=int) if upgrades else present_version
+    majors = (present_version, ctx.rollback_version or present_version, pending)
+    return list(dict.fromkeys(majors))
+
+
+def _member_variables(ctx: Context) -> Environment:
+    return [
+        entry
+        for entry in postgres_environment(ctx)
+        if not entry["name"].startswith(_NOT_PASSED) and entry.get("valueFrom", {}).keys() <= {"fieldRef"}
+    ]
+
+
+def _variables(ctx: Context, needs: Needs) -> Environment:
+    files = (
+        f"{_FILES[need.kind].format(need.name)} {need}"
+        for need in needs.entries
+        if need.kind in _FILES and not need.optional
+    )
+    own = [
+        variable("PGHERD_LIBRARIES", own_libraries(ctx)),
+        variable("PGHERD_NEEDS", compact_json([asdict(need) for need in needs.entries])),
+        variable("PGHERD_FILES", "\n".join(" ".join(line.split()) for line in files)),
+        variable("PGVERSION", max(_majors(ctx), key=int, default="")),
+    ]
+    return appended(own, _member_variables(ctx))
+
+
+def desired_check(ctx: Context, needs: Needs) -> Manifest:
+    """Return the pod for the delivery that ``ctx.image_volumes`` selects. Raises ManifestError."""
+    scratch = [({"name": name, "emptyDir": {}}, {"name": name, "mountPath": path}) for name, path in _SCRATCH.items()]
+    volumes, mounts = zip(*scratch, *extension_volumes(ctx), strict=True)
+    container = {
+        "name": CONTAINER,
+        "image": postgres_image(ctx),
+        "imagePullPolicy": "IfNotPresent",
+        "command": ["sh", "-c", escaped(PROGRAM), CONTAINER],
+        "args": _majors(ctx),
+        "env": _variables(ctx, needs),
+        "resources": _RESOURCES,
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": list(mounts),
+        "securityContext": container_security(ctx, database=True),
+    }
+    pod = {
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 1,
+        # The account provides the image pull Secrets.
+        "serviceAccountName": ctx.config.kubernetes.pod_service_account_name,
+        "automountServiceAccountToken": False,
+        "tolerations": tolerations(ctx),
+        "affinity": present({"nodeAffinity": node_affinity(ctx)}),
+        "initContainers": extension_containers(ctx),
+        "containers": [container],
+        "volumes": list(volumes),
+        "securityContext": pod_security(ctx),
+    }
+    metadata = child_metadata(
+        ctx,
+        check_name(ctx, image_volumes=ctx.image_volumes),
+        labels={**full_labels(ctx), "application": "pgherd-check"},
+        annotations={**shared_pod_annotations(ctx), **present({UNCHECKED: "; ".join(needs.unchecked[:5])})},
+    )
+    # Whatever enable_owner_references says: kubectl drain refuses a node with a pod that has no controller.
+    metadata["ownerReferences"] = [controller_reference(ctx)]
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": present(pod)}

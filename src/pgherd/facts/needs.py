@@ -1,0 +1,33 @@
+"""What a cluster's data needs from the database image."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+MISSING_FILES = "pgherd.io/missing-files"
+"""Annotation that a primary puts on its pod: database → the extensions and libraries that its image lacks, as JSON."""
+
+
+@dataclass(frozen=True)
+class Need:
+    """``kind`` is ``extension``, ``library``, ``locale`` or ``collation provider``. ``user`` names what needs it.
+
+    An image that lacks an ``optional`` one only causes a warning.
+    """
+
+    kind: str
+    name: str
+    user: str
+    version: str = ""
+    optional: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.user} needs the {self.kind} {self.name} {self.version}".rstrip()
+
+
+@dataclass(frozen=True)
+class Needs:
+    """Each need once. ``unchecked`` has a sentence for each part that could not be read or cannot be tried."""
+
+    entries: tuple[Need, ...] = ()
+    unchecked: tuple[str, ...] = ()

@@ -1,0 +1,167 @@
+"""Runs the check of a new pod template in a separate pod, and records and reports its result.
+
+:mod:`pgherd.plan.comparison.template_check` decides what is checked and what the result means.
+
+Extensions are tried as image volumes first if all nodes are new enough. If the API server refuses them, or their pod
+fails or hangs, init containers are tried. A failed pod stays; deleting it repeats the check.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import datetime, timedelta
+
+from pgherd.desired.context import Context
+from pgherd.desired.template_check import NAME_SUFFIX, desired_check
+from pgherd.facts.needs import Needs
+from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.pods import Pod
+from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record
+from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.check_pods import CheckPods, failure
+from pgherd.plan.comparison.template_check import EXTENSIONS, candidate
+from pgherd.plan.members.discovery import refused_moves
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import PatchObject, Step, Wait
+
+RECHECK = 30.0
+PATIENCE = timedelta(minutes=3)
+"""Time for a leader to answer, for a node to have room, and for a kubelet to mount an image volume."""
+LONGEST = timedelta(minutes=15)
+"""Time for the whole pod, which includes pulling the image."""
+NEW_TEMPLATE = "the new pod template"
+CHECKING = "it is being checked in a separate pod"
+
+
+def plan_template_check(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Report held removals, advance the check, and delete the pods of other checks."""
+    observed, ctx, check = cluster.observed, cluster.context, cluster.context.template_check
+    for name, reason in ctx.held_extensions.items():
+        yield Blocked(f"the removal of {name} from spec.extensions", reason, seconds=RECHECK, alarm=True)
+    pods = CheckPods.of(observed, candidate(ctx)) if check.changes else CheckPods()
+    for name, pod in observed.children.get("Pod", {}).items():
+        is_check = name.startswith(ctx.name) and re.fullmatch(NAME_SUFFIX, name.removeprefix(ctx.name))
+        if is_check and not any(pod is one for one in pods.existing) and not pod.metadata.deleting:
+            yield DeleteCheck(
+                reason="its result is no longer needed", namespace=ctx.namespace, name=name, uid=pod.metadata.uid
+            )
+    if check.outcome not in (Outcome.PENDING, Outcome.REFUSED):
+        yield from _write(observed, check.record)
+        return
+    if refused_moves(cluster):
+        return  # no result could let this template through
+    # First, because the creation of the pod may write the record too.
+    yield from _write(observed, _next_record(cluster, pods))
+    yield from _advance(cluster, pods)
+    yield _held(cluster, pods)
+
+
+def asks_for_needs(observed: Observed, ctx: Context) -> bool:
+    """True if this pass may create a check pod that tries what the data needs."""
+    check = ctx.template_check
+    if check.outcome not in (Outcome.PENDING, Outcome.REFUSED) or not check.needs_data or observed.rollout_wait_reason:
+        return False
+    return CheckPods.of(observed, candidate(ctx)).last is None
+
+
+def _advance(cluster: Cluster, pods: CheckPods) -> Iterator[Step]:
+    """Create the next pod, or wait for the present one or for a leader."""
+    observed, check, ctx = cluster.observed, cluster.context.template_check, candidate(cluster.context)
+    is_pending = check.outcome is Outcome.PENDING
+    if pods.last is None and observed.rollout_wait_reason:
+        return
+    needs = _needs(cluster)
+    mounts = pods.mounting is not None and not failure(pods.mounting) and not _hangs(pods.mounting, cluster.now)
+    if pods.last is not None or mounts or needs is None:
+        if is_pending or mounts:
+            yield Wait(reason="the new pod template is being checked", seconds=RECHECK)
+        return
+    may_mount = pods.mounting is None and observed.image_volumes and bool(check.extensions)
+    ways = (True, False) if may_mount else (False,)
+    yield CheckTemplate(
+        reason=f"{' and '.join(check.changes)} changed" if pods.mounting is None else "it failed with image volumes",
+        cluster=ctx.name,
+        namespace=ctx.namespace,
+        pods=tuple(desired_check(replace(ctx, image_volumes=way), needs) for way in ways),
+        digest="" if check.strict else check.record.digest,
+    )
+
+
+def _needs(cluster: Cluster) -> Needs | None:
+    """Return what the check pod must try; None while it waits for a leader that can be asked."""
+    observed, check = cluster.observed, cluster.context.template_check
+    if not check.needs_data:
+        return Needs()
+    if isinstance(observed.needs, Needs):
+        return observed.needs
+    if cluster.config.debug.enable_database_access is False:
+        return Needs(unchecked=("the databases were not read, because enable_database_access is off",))
+    if observed.needs is NOT_ASKED and observed.leader is not None and observed.leader.is_healthy:
+        return Needs()  # a forecast, in which every check passes
+    is_required = observed.resource is not None and observed.resource.metadata.annotations.get(OVERRIDE) == REQUIRE
+    if is_required or not _is_older(check.record.since, PATIENCE, cluster.now):
+        return None
+    return Needs(unchecked=(f"the databases were not read: {observed.needs.reason}",))
+
+
+def _next_record(cluster: Cluster, pods: CheckPods) -> Record:
+    """Note the start of the wait for a leader, or give up on a pod that cannot produce a result."""
+    check, pod = cluster.context.template_check, pods.last
+    if check.outcome is Outcome.REFUSED or cluster.observed.rollout_wait_reason:
+        return check.record
+    if pod is None and not check.record.since and _needs(cluster) is None:
+        return Record(check.record.digest, since=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+    if pod is None:
+        return check.record
+    problem, created = failure(pod), pod.metadata.creation_timestamp
+    is_over = pod.status.phase == "Failed" or _is_older(created, PATIENCE if problem else LONGEST, cluster.now)
+    unchecked = f"its pod gave no result: {problem or 'it took too long'}" if is_over and not check.strict else ""
+    return Record(check.record.digest, unchecked=unchecked)
+
+
+def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
+    ctx, check = cluster.context, cluster.context.template_check
+    if check.outcome is Outcome.PENDING:
+        if pods.last is None and cluster.observed.rollout_wait_reason:
+            return Blocked(NEW_TEMPLATE, cluster.observed.rollout_wait_reason)
+        waits = not pods.existing and _needs(cluster) is None
+        return Blocked(NEW_TEMPLATE, "its check waits until the databases can be read" if waits else CHECKING)
+    kept = f" PostgreSQL {ctx.rollback_version} is needed until pgherd upgrade {ctx.name} --confirm."
+    source = "the manifest" if check.changes == (EXTENSIONS,) else "the manifest or the operator's configuration"
+    names = " ".join(pod.metadata.name for pod in pods.existing)
+    repeat = f", or repeat the check with kubectl delete pod -n {ctx.namespace} {names}" if names else ""
+    skip = f"{OVERRIDE}={SKIP}-{check.record.digest}"
+    return Blocked(
+        NEW_TEMPLATE,
+        f"{' and '.join(check.changes)} failed the check: {check.record.refused.rstrip('.')}."
+        f"{kept if ctx.rollback_version else ''} To fix: correct {source}{repeat}. To apply it anyway: "
+        f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}",
+        alarm=True,
+    )
+
+
+def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:
+    if observed.resource is not None and observed.resource.metadata.annotations.get(RECORD, "") != record.text:
+        yield PatchObject(
+            reason="the state of the check changed",
+            kind="postgresql",
+            namespace=observed.key.namespace,
+            name=observed.key.name,
+            patch={"metadata": {"annotations": {RECORD: record.text or None}}},
+            what=f"note {RECORD}",
+        )
+
+
+def _hangs(pod: Pod, now: datetime) -> bool:
+    """A kubelet that cannot mount a volume reports this only in events."""
+    return pod.status.phase == "Pending" and _is_older(pod.metadata.creation_timestamp, PATIENCE, now)
+
+
+def _is_older(time: str | None, age: timedelta, now: datetime) -> bool:
+    try:
+        return now - datetime.fromisoformat(time or "") > age
+    except (ValueError, TypeError):
+        return False
