@@ -38,6 +38,7 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions
 from pgherd.observe.manifest import read_status
 from pgherd.observe.needs import observe_needs
+from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import ask
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
@@ -173,6 +174,8 @@ async def plan_pass(
         observed = replace(observed, needs=await observe_needs(addresses))
     catalogs = await databases.observe(observed, context, addresses)
     observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
+    replication = await observe_replication(observed, context, superuser_address(observed, context))
+    observed = replace(observed, replication=replication)
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
 
 
