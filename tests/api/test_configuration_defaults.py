@@ -65,7 +65,7 @@ def test_the_list_is_complete() -> None:
     assert set(reference_options()) <= set(all_options())
     assert len(all_options()) == 198
     assert sum(option.defaults.configmap for option in all_options().values()) == 197
-    assert sum(option.defaults.crd for option in all_options().values()) == 196
+    assert sum(option.defaults.crd for option in all_options().values()) == 197
 
 
 def test_option_states_match_the_zalando_operator() -> None:
