@@ -12,10 +12,8 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import re
 import shutil
 import signal
-import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
@@ -38,7 +36,7 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.data.clone import RESTORE_COMMAND
 from pgherd_instance.data.headroom import Headroom, NoHeadroom
-from pgherd_instance.data.replay import recovered
+from pgherd_instance.data.replay import prepared_transactions, recovered
 from pgherd_instance.errors import InstanceError
 from pgherd_instance.extensions import combine
 from pgherd_instance.main import user
@@ -159,7 +157,7 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
 def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, target: Mapping[str, str]) -> Count:
     """Raise Unsound or Damaged if the server fails with evidence of damage."""
     data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), evidence.Evidence()
-    own = {"fsync": "off", "max_prepared_transactions": str(_prepared_transactions(data, programs))}
+    own = {"fsync": "off", "max_prepared_transactions": str(max(PREPARED, prepared_transactions(data, programs)))}
     settings = {**headroom.server_settings(), **evidence.SETTINGS, **own, **target}
     variables = {**patroni_environment(environment, str(programs)), **source.variables}
     try:
@@ -177,11 +175,3 @@ def _recover_and_read(environment: Environment, source: Source, headroom: Headro
         if found.unfetched:
             source.archive.wal.fetch(found.unfetched, data / "unfetched")
         raise Inconclusive(found.error or str(error)) from None
-
-
-def _prepared_transactions(data: Path, programs: Path) -> int:
-    """Return a ``max_prepared_transactions`` that lets recovery keep those of the source."""
-    command = [str(programs / "pg_controldata"), str(data)]
-    control = subprocess.run(command, env={**os.environ, "LC_ALL": "C"}, capture_output=True, check=False).stdout
-    setting = re.search(rb"max_prepared_xacts setting: +(\d+)", control)
-    return max(PREPARED, int(setting[1]) if setting else 0)

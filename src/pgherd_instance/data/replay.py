@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import os
 import re
 import signal
 import subprocess
@@ -98,6 +99,7 @@ def private_server(
         Path(directory, "hba").write_text("local all all trust\n")
         Path(directory, "ident").touch()
         own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
+        own["max_prepared_transactions"] = str(prepared_transactions(data, programs))
         parameters = {**own, **_ISOLATED, **settings}
         options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
@@ -113,6 +115,14 @@ def private_server(
                 # A fast shutdown.
                 server.send_signal(signal.SIGINT)
                 server.wait()
+
+
+def prepared_transactions(data: Path, programs: Path) -> int:
+    """Return the ``max_prepared_transactions`` that ``data`` last ran with. Recovery fails with too few."""
+    command = [str(programs / "pg_controldata"), str(data)]
+    control = subprocess.run(command, env={**os.environ, "LC_ALL": "C"}, capture_output=True, check=False).stdout
+    setting = re.search(rb"max_prepared_xacts setting: +(\d+)", control)
+    return int(setting[1]) if setting else 0
 
 
 def _origins(data: Path) -> str:
