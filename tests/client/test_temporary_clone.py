@@ -28,6 +28,12 @@ def test_omitted_settings_are_real_fields() -> None:
     assert {field.alias or name for name, field in PostgresqlSpec.model_fields.items()} >= OMITTED_FIELDS
 
 
+def test_a_copy_keeps_its_secrets_in_its_own_namespace() -> None:
+    source = manifest(preparedDatabases={"shop": {"defaultUsers": True, "secretNamespace": "apps"}, "plain": None})
+    restored = restore_manifest(source, NOW, "acid-demo-then")["spec"]
+    assert restored["preparedDatabases"] == {"shop": {"defaultUsers": True}, "plain": None}
+
+
 def test_no_copy_inherits_slots_or_the_permission_to_run_jobs() -> None:
     source = manifest(patroni={"ttl": 40, "slots": {"debezium": {"type": "physical"}}}, enableScheduledJobs=True)
     restored = restore_manifest(source, NOW, "acid-demo-then")["spec"]

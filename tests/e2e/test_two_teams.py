@@ -126,6 +126,8 @@ def test_a_fixed_prefix_stays_with_the_first_team(company: Platform) -> None:
     assert "belongs to the cluster prod/acid-fixed" in staging.condition("Archiving")["message"]
     with pytest.raises(AssertionError, match="acid-fixed has no backups"):
         restored(company, staging, into=staging)
+    with pytest.raises(AssertionError, match="acid-fixed has no backups"):
+        pgherd(company, staging, "backups")
     copy = restored(company, prod, into=staging)
     write(copy)
     assert copy.ask(ROWS) == "prod,staging"

@@ -14,11 +14,14 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.client.objects import conditions_of
 from pgherd.client.recovery import walg
 from pgherd.client.recovery.archive_pod import PROGRAM, Archive, read_archives
 from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
+from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError
 from pgherd.facts.pods import Pod
 from pgherd.kube.execute import Command, execute
@@ -83,7 +86,22 @@ class NoProgram(PgherdError):
 
 
 async def archive_content(session: Session, name: str) -> ArchiveContent:
-    """Read the cluster's archives. Raises PgherdError if it has none."""
+    """Read the cluster's archives. Raises PgherdError if it has none, or if its path is another cluster's."""
+    await require_no_conflict(session, name)
+    content = await _content(session, name)
+    if content.foreign:
+        raise PgherdError(f"{name} has no backups: its archive belongs to the cluster {content.foreign}")
+    return content
+
+
+async def require_no_conflict(session: Session, name: str) -> None:
+    """Raise PgherdError if the status says that the archive is another cluster's, even one without a record."""
+    archiving = conditions_of(await find(session, name)).get(ConditionType.ARCHIVING, {})
+    if archiving.get("reason") == Reason.ARCHIVE_CONFLICT:
+        raise PgherdError(f"{name} has no backups: {archiving['message']}")
+
+
+async def _content(session: Session, name: str) -> ArchiveContent:
     pod = await _reader(session, name)
     if not pod:
         archives = await read_archives(session, name)

@@ -11,13 +11,17 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from pgherd.api.conditions import ConditionType, Reason
-from pgherd.client.objects import Object, conditions_of
-from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content, archive_location
+from pgherd.client.objects import Object
+from pgherd.client.recovery.archive import (
+    ArchiveContent,
+    Window,
+    archive_content,
+    archive_location,
+    require_no_conflict,
+)
 from pgherd.client.recovery.location import Location, clone_sections, with_own_archive
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.session import Session
-from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
 OMITTED_FIELDS = (
@@ -44,12 +48,19 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
     if kept.get("patroni"):
         # No consumer would read the copy's slots, so they would fill its volume.
         kept["patroni"] = {key: value for key, value in kept["patroni"].items() if key != "slots"}
+    if kept.get("preparedDatabases"):
+        kept["preparedDatabases"] = {name: _with_local_secrets(one) for name, one in kept["preparedDatabases"].items()}
     return {
         "apiVersion": source["apiVersion"],
         "kind": source["kind"],
         "metadata": {"name": name, "namespace": source["metadata"]["namespace"]},
         "spec": {**kept, "numberOfInstances": 1, **dict.fromkeys(LOAD_BALANCERS, False)},
     }
+
+
+def _with_local_secrets(database: Object | None) -> Object | None:
+    """Keep a copy's Secrets out of the namespace of its source's applications."""
+    return database and {key: value for key, value in database.items() if key != "secretNamespace"}
 
 
 def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
@@ -102,13 +113,9 @@ async def archive_to_restore(session: Session, name: str, timestamp: datetime) -
 
     It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data.
     """
-    archiving = conditions_of(await find(session, name)).get(ConditionType.ARCHIVING, {})
-    if archiving.get("reason") == Reason.ARCHIVE_CONFLICT:
-        raise PgherdError(f"{name} has no backups: {archiving['message']}")
+    await require_no_conflict(session, name)
     windows = await restorable_with(session, name, timestamp)
     content = (await archive_content(session, name)).at(timestamp)
-    if content.foreign:
-        raise PgherdError(f"{name} has no backups: its archive belongs to the cluster {content.foreign}")
     if not content.covers(timestamp):
         require(timestamp, with_other_versions(windows, content))
     return replace(content, location=await archive_location(session, name) or content.location)
