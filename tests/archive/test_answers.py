@@ -46,3 +46,8 @@ def test_errors_are_classified_by_their_code(error: Exception, kind: type[Archiv
     found = meaning(error, "a", "s3://bucket")
     assert type(found) is kind
     assert "secret" not in str(found)
+
+
+def test_a_failed_request_for_the_nodes_identity_names_the_missing_credentials() -> None:
+    error = OSError("Generic S3 error: Error performing PUT http://169.254.169.254/latest/api/token in 2s")
+    assert "no credentials are set" in str(meaning(error, "wal_005", "s3://bucket"))

@@ -123,6 +123,15 @@ def test_a_protection_of_the_archive_that_is_not_supported(variables: list[dict[
     assert "secret" not in str(found)
 
 
+def test_a_directory_that_the_operators_bucket_overrides() -> None:
+    config, directory = (
+        overridden(CONFIG, {"aws_or_gcp.wal_s3_bucket": "wal"}),
+        {"name": "WALG_FILE_PREFIX", "value": "/mnt/a"},
+    )
+    assert [path for path, _ in remarks(minimal(env=[directory]), config)] == ["variable WALG_FILE_PREFIX of the pods"]
+    assert remarks(minimal(env=[directory, {"name": "WAL_S3_BUCKET", "value": ""}]), config) == []
+
+
 def test_a_password_with_a_line_end_is_named_without_the_password() -> None:
     """``echo secret | base64`` adds one."""
     ctx = context(minimal())

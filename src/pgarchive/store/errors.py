@@ -42,6 +42,8 @@ _STATUS = re.compile(r"status code: (\d{3})|\(code: (\d{3})\)")
 _CODE = re.compile(r"<Code>(\w+)</Code>|\(code: ([A-Za-z]\w*)\)")
 _BLOB_NOT_FOUND = "The specified blob does not exist"
 """Azure's message for BlobNotFound. For a bulk delete, obstore reports only the message."""
+_NODE_IDENTITY = "//169.254.169.254/"
+"""The address at which a store's client asks for credentials if it was given none."""
 _MESSAGE = re.compile(r"<Message>([^<]*)</Message>")
 
 
@@ -70,6 +72,8 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
     text = str(error)
     code, status = _code(text), int(found[1] or found[2]) if (found := _STATUS.search(text)) else 0
     message = f"{name} in {store}: {_readable(text, code, status) or type(error).__name__}"
+    if _NODE_IDENTITY in text:
+        message += "; no credentials are set, and the node's identity is unavailable"
     if status == 412 or code == TAKEN:
         return AlreadyStored(f"{name} is in {store} already")
     if code in MISSING or _BLOB_NOT_FOUND in text:

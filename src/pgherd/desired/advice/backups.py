@@ -8,6 +8,7 @@ from pgarchive import protection
 from pgarchive.numbers import problem
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
+from pgherd.desired.pods.environment import Environment
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
@@ -28,6 +29,7 @@ def variables(ctx: Context) -> Iterator[Notice]:
     names = {str(entry["name"]) for entry in environment}
     # Some protection settings are independent of the store type. They apply even if another program sets the archive.
     kinds = [kind for kind, archives in _ARCHIVES.items() if names & archives] or ["unknown"]
+    yield from _ignored_directory(environment)
     for entry in environment:
         name, value = str(entry["name"]), entry.get("value")
         written = own.get(name)
@@ -43,3 +45,13 @@ def variables(ctx: Context) -> Iterator[Notice]:
             consequence = "nothing is archived" if is_refused else "has no effect"
             fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.fix)
             yield Notice("BackupSetting", fault, skips=is_refused)
+
+
+def _ignored_directory(environment: Environment) -> Iterator[Notice]:
+    """An object store takes precedence over a directory, even if only the operator's configuration names it."""
+    given = {str(entry["name"]) for entry in environment if entry.get("value") or "valueFrom" in entry}
+    stores = sorted(name for kind, names in _ARCHIVES.items() if kind != "file" for name in names & given)
+    if stores and given & _ARCHIVES["file"]:
+        ignored = f"has no effect, because {stores[0]} names an object store"
+        fix = f"add {stores[0]} with an empty value to spec.env"
+        yield Notice("BackupSetting", Fault("variable WALG_FILE_PREFIX of the pods", ignored, fix))
