@@ -12,6 +12,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.plan import describe_blocked
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from pgherd.plan.steps import CreateSecret
@@ -36,9 +37,9 @@ def test_a_secret_of_another_cluster_is_left_alone_and_blocks_only_its_role() ->
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[claimed("other/acid-demo")])
     assert effects(made) == [f"create {APP}", "apply StatefulSet/acid-demo"]
     assert lines(made, "roles") == [
-        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; give the role "
-        "another name, or its Secret another namespace. To take the Secret over, set its annotation pgherd.io/cluster "
-        "to pg-demo/acid-demo"
+        f"Secret/shop/{TEMPLATE.format('shop.reader')} is held back: belongs to cluster other/acid-demo; change "
+        "secretNamespace or the role's name. If that cluster no longer needs the Secret, set its annotation "
+        "pgherd.io/cluster to pg-demo/acid-demo"
     ]
 
 
@@ -57,6 +58,17 @@ def test_a_prepared_secret_in_another_namespace_is_used(labels: dict[str, str], 
     made = plan([LEADER, REPLICA], spec=USERS, was={}, options=ACROSS, had={}, extra=[prepared])
     assert [line for line in lines(made, "role secrets") if SHOP in line] == expected
     assert bool(lines(made, "roles")) is not bool(expected)
+
+
+def test_the_status_gives_one_reason_for_many_secrets_once() -> None:
+    theirs = [secret(f"shop.r{n}", namespace="shop", annotations={CLUSTER: "other/acid-demo"}) for n in range(5)]
+    spec = {"users": {f"shop.r{n}": [] for n in range(5)}}
+    seen = make_cluster([LEADER], spec=spec, was={}, options=ACROSS, had={}, extra=theirs)
+    first = f"Secret/shop/{TEMPLATE.format('shop.r0')}"
+    assert describe_blocked(plan_cluster(seen).blocked).startswith(
+        f"{first} and 4 more are held back: belongs to cluster"
+    )
+    assert describe_blocked(plan_cluster(seen).blocked).count("belongs to") == 1
 
 
 def test_a_secret_that_moves_keeps_its_password() -> None:

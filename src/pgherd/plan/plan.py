@@ -9,7 +9,7 @@ skipped, and the others run (spec lifecycle 9.7, rule 4).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -36,6 +36,19 @@ class Blocked:
 
     def __str__(self) -> str:
         return f"{self.what} is held back: {self.because}"
+
+
+def describe_blocked(blocked: Iterable[Blocked]) -> str:
+    """Describe blocked changes in one message. More than two with the same reason are counted instead of listed."""
+    by_reason: dict[str, list[Blocked]] = {}
+    for item in blocked:
+        by_reason.setdefault(item.because, []).append(item)
+    return "; ".join(
+        f"{items[0].what} and {len(items) - 1} more are held back: {because}"
+        if len(items) > 2
+        else "; ".join(map(str, items))
+        for because, items in by_reason.items()
+    )
 
 
 @dataclass(frozen=True)

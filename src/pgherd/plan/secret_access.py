@@ -43,7 +43,7 @@ class SecretAccess:
         key = self.observed.key
         if owner := self._other_owner(secret):
             fix = (
-                "give the role another name, or its Secret another namespace. To take the Secret over, set its "
+                "change secretNamespace or the role's name. If that cluster no longer needs the Secret, set its "
                 f"annotation {CLUSTER} to {key}"
             )
             return secret_fault(self.observed, secret, f"belongs to {owner}", fix)

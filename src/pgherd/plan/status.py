@@ -27,7 +27,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
 from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.stale_primaries import stale_primaries
-from pgherd.plan.plan import DerivedCondition, Plan
+from pgherd.plan.plan import DerivedCondition, Plan, describe_blocked
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.slots import slot_conditions
@@ -231,7 +231,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     if plan.blocked:
         rollout_wait_reason = all(item.because == facts.observed.rollout_wait_reason for item in plan.blocked)
         reason = Reason.OTHERS_FIRST if rollout_wait_reason else Reason.BLOCKED
-        return DerivedCondition(kind, True, reason, "; ".join(str(item) for item in plan.blocked))
+        return DerivedCondition(kind, True, reason, describe_blocked(plan.blocked))
     if effects := plan.effects:
         return DerivedCondition(kind, True, reason, "; ".join(dict.fromkeys(step.describe() for step in effects)))
     if copying := _copying(facts):
