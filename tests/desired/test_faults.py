@@ -124,3 +124,9 @@ def test_no_field_of_a_manifest_is_accepted_and_ignored() -> None:
     assert unhandled({"maintenanceWindows": [], "enableConnectionPooler": False}) == []
     assert unhandled({"volume": {"size": "1Gi", "iops": 3000, "type": "gp3"}}) == []
     assert unhandled({"maintenanceWindows": ["01:00-02:00"]}) == []
+
+
+def test_a_streams_amount_that_kubernetes_cannot_represent() -> None:
+    stream = {"applicationId": "a", "database": "shop", "memory": "1e999", "tables": {"t": {"eventType": "e"}}}
+    spec = {"users": {"app": []}, "databases": {"shop": "app"}, "streams": [stream]}
+    assert refused(spec, event_streams_installed=True) == "spec.streams"

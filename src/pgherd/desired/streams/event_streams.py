@@ -41,7 +41,7 @@ def _object_name(ctx: Context, application: str) -> str:
 
 def _event_stream(ctx: Context, application: str, streams: list[Stream]) -> Manifest:
     name = _object_name(ctx, application)
-    annotations = {**_resource_annotations(streams), **workload_annotations(ctx)}
+    annotations = {**_resource_annotations(ctx, streams), **workload_annotations(ctx)}
     return {
         "apiVersion": "zalando.org/v1",
         "kind": "FabricEventStream",
@@ -63,15 +63,19 @@ def _suffix(uid: str, application: str) -> str:
     return "".join(_DIGITS[byte % len(_DIGITS)] for byte in digest)
 
 
-def _resource_annotations(streams: list[Stream]) -> Annotations:
+def _resource_annotations(ctx: Context, streams: list[Stream]) -> Annotations:
     """The largest amounts that any stream of the application asks for."""
     annotations = {}
     for key, amounts in (
         ("fes.zalando.org/FES_CPU", [stream.cpu for stream in streams if stream.cpu]),
         ("fes.zalando.org/FES_MEMORY", [stream.memory for stream in streams if stream.memory]),
     ):
-        if amounts:
-            annotations[key] = max(amounts, key=parse)
+        try:
+            if amounts:
+                annotations[key] = max(amounts, key=parse)
+        except ValueError:
+            fix = "write cpu and memory like 500m or 512Mi"
+            raise ctx.fault("spec.streams", "has an amount that is too large", fix=fix) from None
     return annotations
 
 
