@@ -10,6 +10,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from desired.contexts import manifest
+from pgherd.client.recovery.restore import beside
 from pgherd.facts.needs import MISSING_FILES, Need, Needs
 from pgherd.facts.template_check import OVERRIDE, RECORD
 from pgherd.facts.unknown import Unknown
@@ -242,3 +244,10 @@ def test_an_upgrade_waits_for_the_check_but_not_for_a_refused_image() -> None:
 def test_files_that_the_primary_misses_are_named() -> None:
     made = world({}, LEADER.but(annotations={MISSING_FILES: '{"shop": ["extension postgis 3.5.2"]}'}))
     assert "database shop needs extension postgis 3.5.2; use an image that has them" in notices(made)
+
+
+def test_a_copy_gets_the_image_that_the_members_kept() -> None:
+    made = refused()
+    assert made.observed.resource is not None
+    source = manifest(metadata={"annotations": dict(made.observed.resource.metadata.annotations)}, **NEW)
+    assert beside(source, "acid-copy")["spec"]["dockerImage"] == OLD["dockerImage"]

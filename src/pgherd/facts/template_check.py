@@ -6,6 +6,7 @@ refused image through.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
@@ -24,16 +25,18 @@ UNCHECKED = "pgherd.io/unchecked"
 
 
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is known about the change with this ``digest``. At most one of the other fields is set.
+    """What is known about the change with this ``digest``. At most one of the next three fields is set.
 
     ``since``: when the check began to wait for a leader. ``refused``: why members would not work. ``unchecked``: why
-    the change goes ahead without a complete check.
+    the change goes ahead without a complete check. ``kept_image``: the members' image after a refusal, which copies
+    of the cluster need too.
     """
 
     digest: str = ""
     since: str = ""
     refused: str = ""
     unchecked: str = ""
+    kept_image: str = ""
 
     @property
     def text(self) -> str:
@@ -43,11 +46,16 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def recorded(resource: View | None, digest: str) -> Record:
     """Return the record of this change. It is empty if the annotation is missing, invalid or about another change."""
-    try:
-        record = msgspec.json.decode(resource.metadata.annotations.get(RECORD, "{}") if resource else "{}", type=Record)
-    except msgspec.MsgspecError:
-        return Record(digest)
+    record = record_in(resource.metadata.annotations if resource else {})
     return record if record.digest == digest else Record(digest)
+
+
+def record_in(annotations: Mapping[str, str]) -> Record:
+    """Return the record of any change. It is empty if the annotation is missing or invalid."""
+    try:
+        return msgspec.json.decode(annotations.get(RECORD, "{}"), type=Record)
+    except msgspec.MsgspecError:
+        return Record()
 
 
 class Outcome(Enum):

@@ -23,6 +23,7 @@ from pgherd.client.recovery.location import Location, clone_sections, with_own_a
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
+from pgherd.facts.template_check import record_in
 
 OMITTED_FIELDS = (
     "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export", "enableScheduledJobs",
@@ -45,6 +46,8 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
     """
     kept = {key: value for key, value in source["spec"].items() if key not in OMITTED_FIELDS}
     kept = with_own_archive(kept, location or Location.of_manifest(source))
+    if image := record_in(source["metadata"].get("annotations") or {}).kept_image:
+        kept["dockerImage"] = image  # the manifest's image was refused for this data
     if kept.get("patroni"):
         # No consumer would read the copy's slots, so they would fill its volume.
         kept["patroni"] = {key: value for key, value in kept["patroni"].items() if key != "slots"}

@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
+import msgspec
+
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.extensions import Extension
 from pgherd.desired.context import Context
@@ -102,6 +104,8 @@ def _checked(
         record=record,
     )
     outcome, record = _verdict(observed, check, pods, difference)
+    if outcome is Outcome.REFUSED and present is not None and difference.image:
+        record = msgspec.structs.replace(record, kept_image=present.image)
     check = replace(check, outcome=outcome, record=record)
     if outcome is Outcome.CLEAR:
         mounts = pods.passed is pods.mounting if pods.passed is not None else ctx.image_volumes
