@@ -266,3 +266,8 @@ def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
     assert seen["Ready"] == "False NoPrimary: no member accepts writes yet: acid-demo-0 copies the data"
     assert seen["Progressing"] == "True Creating: acid-demo-0 copies the data"
     assert summary(member, previous="Creating") == "Creating"
+
+
+def test_many_steps_are_counted() -> None:
+    message = conditions(LEADER, spec={"users": {f"r{number}": [] for number in range(100)}}, was={})["Progressing"]
+    assert message.endswith("; and 70 more steps")

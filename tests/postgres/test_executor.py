@@ -11,11 +11,14 @@ import pytest
 import yaml
 
 from pgherd.act.clients import Clients, Target
+from pgherd.act.databases import SqlRun
 from pgherd.act.executor import act
+from pgherd.act.outcome import Failure, LeftOut
+from pgherd.act.sql import TimeSlice
 from pgherd.facts.key import Key
 from pgherd.facts.verifiers import SCRAM
 from pgherd.kube.client import connect as connect_kube
-from pgherd.plan.databases.sql_steps import CreateRole, InstallLookup, SqlStep
+from pgherd.plan.databases.sql_steps import CreateDatabase, CreateRole, InstallLookup, SqlStep
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Step
@@ -70,6 +73,21 @@ async def test_a_refused_role_blocks_only_its_own_database(server: Server, conn:
 
 def _is_about(step: Step, *names: str) -> bool:
     return isinstance(step, SqlStep) and step.subject.partition("/")[2] in names
+
+
+async def test_a_long_run_continues_in_the_next_pass(server: Server, conn: Connection, clients: Clients) -> None:
+    """Time is up at once. A failure is no progress, and later sections keep their place in the order."""
+    roles = [CreateRole(reason="", role=name, method=SCRAM) for name in ("pg_bad", "first", "second")]
+    run = SqlRun(clients, Target(server.address()), lambda step: None, time_slice=TimeSlice(0))
+    try:
+        failed, postponed = await run.run(roles)
+        assert (type(failed), failed.step) == (Failure, roles[0])
+        assert postponed == LeftOut(roles[2], "the next pass")
+        database = CreateDatabase(reason="", database="later", owner="second")
+        assert await run.run([database]) == (LeftOut(database, "the next pass"),)
+        assert (await read_catalogs(conn, ["first", "second"])).roles.keys() == {"first"}
+    finally:
+        await conn.execute("DROP ROLE IF EXISTS first, second")
 
 
 async def test_an_unreachable_server_is_tried_once_and_blocks_everything(clients: Clients) -> None:

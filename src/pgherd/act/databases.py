@@ -3,6 +3,9 @@
 If a database refuses the login, only its steps are skipped. If the server is unreachable, all remaining steps are
 skipped, because each would wait for the same timeout. Steps that need an object whose creation failed are also skipped,
 even in later sections.
+
+A run stops after its time slice, and the next pass continues. Thousands of new roles would otherwise keep the
+cluster's operations, other changes and status waiting.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from itertools import groupby
 
 from pgherd.act.clients import Clients, Target
 from pgherd.act.outcome import Failure, LeftOut
-from pgherd.act.sql import run_sql_steps
+from pgherd.act.sql import NEXT_PASS, TimeSlice, run_sql_steps
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.plan.databases.sql_steps import AlterRole, SqlStep
 from pgherd.postgres.connection import connect
@@ -28,6 +31,7 @@ class SqlRun:
     starting: Callable[[SqlStep], None]
     missing: set[str] = field(default_factory=set)
     lost: PgherdError | None = None
+    time_slice: TimeSlice = field(default_factory=TimeSlice)
 
     async def run(self, steps: Sequence[SqlStep]) -> tuple[Failure | LeftOut, ...]:
         """Run the steps of one section; returns those that were not carried out. Raises only Fenced."""
@@ -49,12 +53,14 @@ class SqlRun:
                 self.target = replace(self.target, database=replace(database, password=step.password))
 
     async def _run_inside(self, database: str, steps: tuple[SqlStep, ...]) -> tuple[Failure | LeftOut, ...]:
+        if self.time_slice.is_over:
+            return tuple(LeftOut(step, NEXT_PASS) for step in steps)
         if self.lost is None:
             try:
                 if self.target.database is None:
                     raise Unreachable("no writable PostgreSQL is known; the steps are retried when there is a leader")
                 async with connect(replace(self.target.database, database=database), writable=True) as connection:
-                    return await run_sql_steps(connection, steps, self.missing, self.starting)
+                    return await run_sql_steps(connection, steps, self.missing, self.starting, self.time_slice)
             except DatabaseError as refused:
                 return _all_undone(steps, refused)
             except PgherdError as error:

@@ -9,8 +9,11 @@ guessing, and an MD5 verifier allows logging in.
 
 from __future__ import annotations
 
+import math
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import dataclass
 
 import psycopg
 from psycopg import errors, sql
@@ -63,20 +66,43 @@ _SILENCE = sql.SQL("SELECT {}").format(
 )
 
 
+NEXT_PASS = "the next pass"
+
+
+@dataclass
+class TimeSlice:
+    """The time for the steps of one pass. It begins with the first success, so that slow failures starve no step."""
+
+    seconds: float = 45.0
+    begun: float | None = None
+
+    def note_success(self) -> None:
+        if self.begun is None:
+            self.begun = time.monotonic()
+
+    @property
+    def is_over(self) -> bool:
+        return self.begun is not None and time.monotonic() >= self.begun + self.seconds
+
+
 async def run_sql_steps(
     conn: Connection,
     steps: Iterable[SqlStep],
     missing: Iterable[str] = (),
     starting: Callable[[SqlStep], None] = lambda step: None,
+    time_slice: TimeSlice | None = None,
 ) -> tuple[Failure | LeftOut, ...]:
     """Run the steps in order and return those that were not carried out, with the reason.
 
-    ``missing`` are subjects that could not be created before; ``starting`` is told of each step that is tried. Raises
-    Unreachable when the connection is lost.
+    ``missing`` are subjects that could not be created before; ``starting`` is told of each step that is tried. Steps
+    after the end of ``time_slice`` are left out. Raises Unreachable when the connection is lost.
     """
     undone: list[Failure | LeftOut] = []
-    uncreated = set(missing)
+    uncreated, time_slice = set(missing), time_slice or TimeSlice(math.inf)
     for step in steps:
+        if time_slice.is_over:
+            undone.append(LeftOut(step, NEXT_PASS))
+            continue
         if lacks := sorted(step.needs & uncreated):
             undone.append(LeftOut(step, ", ".join(lacks)))
             uncreated.add(step.creates)
@@ -87,6 +113,8 @@ async def run_sql_steps(
         except DatabaseError as refused:
             undone.append(Failure(step, refused))
             uncreated.add(step.creates)
+        else:
+            time_slice.note_success()
     return tuple(undone)
 
 

@@ -37,6 +37,9 @@ Status = dict[str, Any]
 
 _NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterStatus.INVALID)
 
+LISTED_STEPS = 30
+"""Steps that ``Progressing`` names. The others are counted."""
+
 
 @dataclass(frozen=True)
 class StatusFacts:
@@ -233,7 +236,9 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
         reason = Reason.OTHERS_FIRST if rollout_wait_reason else Reason.BLOCKED
         return DerivedCondition(kind, True, reason, describe_blocked(plan.blocked))
     if effects := plan.effects:
-        return DerivedCondition(kind, True, reason, "; ".join(dict.fromkeys(step.describe() for step in effects)))
+        steps = list(dict.fromkeys(step.describe() for step in effects))
+        more = [f"and {len(steps) - LISTED_STEPS} more steps"] if len(steps) > LISTED_STEPS else []
+        return DerivedCondition(kind, True, reason, "; ".join((*steps[:LISTED_STEPS], *more)))
     if copying := _copying(facts):
         return DerivedCondition(kind, True, reason, copying)
     waits = [step.reason for step in plan.steps]
