@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from instance.pods import Pods, wait
-from instance.test_restore_in_place import archived
+from instance.test_restore_in_place import archived, spoiled
 from instance.test_upgrade import archives
-from pgarchive.archive import backups, open_archive
+from pgarchive.archive import backups, open_archive, read_contents
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.data import clone
 from pgherd_instance.server.connection import PATRONI_YML
@@ -89,3 +89,23 @@ def test_a_new_cluster_in_the_directory_of_a_deleted_one(pods: Pods) -> None:
     archives(pod)
     assert "Failed to read and parse" not in pod.log(), "Patroni understands its history"
     wait("it has a base backup", lambda: len(backups(open_archive(place))) > previous, pod)
+
+
+@pytest.mark.cluster
+def test_writes_after_a_recovery_from_the_own_archive_can_be_restored(pods: Pods) -> None:
+    (pod,), place = archived(pods, "back", 1)
+    moment, archive = spoiled(pod), open_archive(place)
+    previous = len(backups(archive))
+    pod.end()
+    shutil.rmtree(pod.data.parent)
+    for name in ("back-config", "back-leader"):
+        pods.api.call("DELETE", f"configmaps/{name}")
+
+    source = {"CLONE_SCOPE": "back", "CLONE_WALG_FILE_PREFIX": place["WALG_FILE_PREFIX"], "CLONE_TARGET_TIME": moment}
+    pod.variables |= {"CLONE_METHOD": "CLONE_WITH_WALG", **source}
+    pod.start()
+    wait("the recovered cluster leads", pod.is_primary, pod)
+    archives(pod)
+    timeline = int(pod.sql("SELECT timeline_id FROM pg_control_checkpoint()"))
+    assert read_contents(archive).newest_timeline.numbers >= {1, timeline}
+    wait("it has a base backup", lambda: len(backups(archive)) > previous, pod)

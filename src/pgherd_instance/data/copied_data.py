@@ -73,6 +73,8 @@ class Copy:
             replay(self.place.data, self._programs(source), settings, environment)
             if timeline := timelines.unused(self.target, environment):
                 timelines.separate(self.place, self.place.data, self.target, timeline)
+            else:
+                timelines.resume(self.place, self.place.data, self.target, environment)
             return
         self.upgrade(settings, environment)
         journal.write(self.place, Journal(Phase.FINISH, source, self.target))

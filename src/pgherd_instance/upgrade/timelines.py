@@ -149,6 +149,19 @@ def separate(place: Place, data: Path, major: str, timeline: int) -> None:
     request_backup(place.data, "the archive has no backup of the new data")
 
 
+def resume(place: Place, data: Path, major: str, restored_from: Mapping[str, str]) -> None:
+    """If the stopped cluster ``data`` was recovered from its own archive, let it continue that archive's history.
+
+    The server that began the timeline did not archive. Without the history file, no restore would find the new WAL.
+    """
+    location = _location(_variables(major))
+    if not location or location != _location(restored_from):
+        return
+    history = history_file(int(control(place, data)["Latest checkpoint's TimeLineID"]))
+    (data / "pg_wal/archive_status" / f"{history}.ready").touch()
+    request_backup(place.data, "the newest backup may be from after the recovery target")
+
+
 def _location(variables: Mapping[str, str]) -> str:
     """Return the archive's location, or '' if the variables define no usable one."""
     try:
