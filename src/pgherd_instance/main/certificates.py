@@ -41,8 +41,11 @@ def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
         raise ConfigurationError(
             "openssl", f"could not create a certificate: {error.stderr.strip()[-200:]}", "see above"
         ) from None
-    public.replace(certificate)
-    aside.replace(key)
+    try:
+        public.replace(certificate)
+        aside.replace(key)
+    except OSError as error:
+        raise ConfigurationError(str(certificate), f"cannot be written: {error}", "choose another path") from None
 
 
 def files(environment: Environment) -> list[Path]:
