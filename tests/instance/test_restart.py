@@ -29,7 +29,7 @@ def pod(pods: Pods, request: pytest.FixtureRequest) -> Pod:
     ident = {"postgresql": {"pg_ident": ["people joe postgres"]}}
     pod = pods.make(f"restart{len(request.node.name)}-0", 18, SPILO_CONFIGURATION=json.dumps(ident))
     pod.start()
-    wait("it leads", pod.is_primary, pod)
+    wait("its bootstrap is complete", lambda: "the leader with the lock" in pod.log(), pod)
     return pod
 
 
