@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -45,7 +46,25 @@ def _of_this_machine(configuration: dict[str, Any]) -> dict[str, Any]:
     return {**configuration, "enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
 
 
+def test_a_team_has_its_own_bucket_as_the_manual_says() -> None:
+    page = (EXAMPLE.parents[1] / "docs/security.md").read_text()
+    configuration = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0])["configuration"]
+    (command,) = re.findall(r"create secret generic backups(.*?)```", page, re.DOTALL)
+    keys = dict(re.findall(r"--from-literal (\w+)=(\S+)", command.replace("payments-backups", BUCKET)))
+    proofs = {"enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
+    with platform(configuration | proofs) as made, Servers(made.own_address) as servers:
+        keys |= {**S3_KEYS, "AWS_ENDPOINT": servers.variables("s3", "")["AWS_ENDPOINT"]}
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "backups"}, "stringData": keys}
+        made.api.call("POST", f"{made.core}/secrets", secret)
+        made.operator.start()
+        back_up_and_recover(made)
+
+
 def test_a_dropped_table_is_recovered_from_a_store_with_tls(store: Platform) -> None:
+    back_up_and_recover(store)
+
+
+def back_up_and_recover(store: Platform) -> None:
     cluster = Cluster(store.api, "acid-stored").create(numberOfInstances=1, enableLogicalBackup=True)
     cluster.wait_settled(members=1)
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "the first base backup is there")
