@@ -64,6 +64,8 @@ def start(server: Server, pooler_root: Path, tmp_path: Path) -> Iterator[Start]:
             "PGUSER": "the 'pooler'",
             "PGPASSWORD": "of the pooler",
             "PGSCHEMA": 'odd "schema"',
+            # The container has the host's network, where other tests' pods use the ports of its gate and metrics.
+            "PGHERD_LISTEN_ADDRESS": "127.0.0.1",
             "CONNECTION_POOLER_PORT": str(port),
             "CONNECTION_POOLER_MODE": "transaction",
             "CONNECTION_POOLER_DEFAULT_SIZE": "10",
