@@ -33,6 +33,8 @@ NEARLY_FULL, FULL = 0.8, 0.97
 """Fractions of the limit. Above the first, the guard acts if two more measurements are expected to reach the second."""
 GROWING = 0.005
 """Fraction of the limit. More growth between two measurements shortens the pause."""
+SEARCH = 8
+"""Number of measurements that a search of all processes may take on a busy node."""
 CULPRIT = 0.15
 """Fraction of the limit that a session must use. Terminating a smaller one would not help."""
 FASTEST = 2 * 2**30
@@ -81,13 +83,15 @@ class MemoryGuard:
         if is_full and self._terminate_largest(limit):
             # A terminated process needs a moment to free its memory.
             return SLOW
-        self._crowding.note()
+        # The record needs a search of all processes, during which a fast session would reach the limit.
+        if is_full or least == QUICK or used + SEARCH * growth < FULL * limit:
+            self._crowding.note()
         # A search costs CPU.
         return SLOW if is_full and least == QUICK else least
 
     def _kill_backup(self, limit: int) -> bool:
         """Kill the backup if its memory makes a difference. It gives up by itself, except during a request."""
-        for pid in filter(is_backup, postmaster.children(self.supervisor)):
+        for pid in filter(is_backup, _children(self.supervisor)):
             if (size := private_memory(pid)) >= (1 - FULL) * limit:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
@@ -113,3 +117,11 @@ class MemoryGuard:
         self.record(memory.terminated(time.time(), session, size))
         logger.warning("terminated session %d, which used %d MiB: the memory limit is near", session.pid, size >> 20)
         return True
+
+
+def _children(supervisor: int) -> list[int]:
+    """Ask the kernel for the list, if it keeps one. Searching all processes would delay the end of a fast session."""
+    try:
+        return [int(pid) for pid in Path(f"/proc/{supervisor}/task/{supervisor}/children").read_text().split()]
+    except OSError:
+        return postmaster.children(supervisor)
