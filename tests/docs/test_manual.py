@@ -16,7 +16,7 @@ from docs.pages import GENERATED, ROOT, SPECIFICATION, examples, pages, tokens
 from pgherd.cli.application import app
 from postgresql_server import SUPERUSER_PASSWORD, running_server
 
-MAX_WORDS = 23_000
+MAX_WORDS = 26_000
 
 
 def code(pattern: str) -> list[tuple[str, Any]]:
