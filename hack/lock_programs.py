@@ -28,6 +28,7 @@ FILES = {
     "src/localkube/node/programs.json": {
         "postgresql 18": "postgresql=18",
         "patchelf": "patchelf",
+        "etcd": "etcd",
     },
     "hack/programs.json": {
         "helm": "kubernetes-helm=4.1",

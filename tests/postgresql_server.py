@@ -27,9 +27,14 @@ def binaries(major: int) -> Path:
     """``bin`` and ``lib`` of a major, downloaded once per machine and user, or from ``$POSTGRESQL_<major>``."""
     if installed := os.environ.get(f"POSTGRESQL_{major}"):
         return Path(installed)
+    return ensure_postgresql(major, package_cache())
+
+
+def package_cache() -> Path:
+    """Return the folder with the programs that all test runs of this user share."""
     cache = Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}"
     cache.mkdir(mode=0o755, exist_ok=True)
-    return ensure_postgresql(major, cache)
+    return cache
 
 
 def free_port(host: str) -> int:
