@@ -2,9 +2,34 @@
 
 from __future__ import annotations
 
+import itertools
+import logging
 import socket
+import time
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+logger = logging.getLogger(__name__)
+
+LONGEST_PAUSE = 30
+
+
+def serve(host: str, port: str, metrics: Callable[[], bytes]) -> None:
+    """Serve forever, as soon as the port is free. Returns only if ``port`` is no port number."""
+    for attempt in itertools.count(1):
+        try:
+            server = listen(host, int(port), metrics)
+        except (ValueError, OverflowError):
+            logger.warning("serving no metrics: PGHERD_METRICS_PORT=%s is no port. Set a number up to 65535", port)
+            return
+        except OSError as error:
+            if attempt == 1:
+                logger.warning("serving no metrics at port %s: %s. Set PGHERD_METRICS_PORT to another", port, error)
+            time.sleep(min(attempt, LONGEST_PAUSE))
+        else:
+            if attempt > 1:
+                logger.info("port %s is free now; serving metrics", port)
+            server.serve_forever(poll_interval=3600)
 
 
 def listen(host: str, port: int, metrics: Callable[[], bytes]) -> ThreadingHTTPServer:

@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup
-from pgherd_instance.sampler.listener import listen
+from pgherd_instance.sampler.listener import serve
 from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.memory_guard import MemoryGuard
@@ -64,12 +64,7 @@ def _serve_metrics(patroni: Mapping[str, Any], recorder: Recorder) -> None:
     if not port:
         logger.warning("serving no metrics: bg_mon uses port %d. Set PGHERD_METRICS_PORT to another", METRICS_PORT)
     elif files.is_enabled("METRICS_PORT"):
-        try:
-            server = listen(host, int(port), lambda: metrics.exposition(recorder.snapshot))
-        except (OSError, ValueError, OverflowError) as error:
-            logger.warning("serving no metrics at port %s: %s. Set PGHERD_METRICS_PORT to another", port, error)
-        else:
-            _start(lambda: server.serve_forever(poll_interval=3600))
+        _start(lambda: serve(host, port, lambda: metrics.exposition(recorder.snapshot)))
 
 
 def _start(work: Callable[[], object]) -> None:
