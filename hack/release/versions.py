@@ -17,7 +17,6 @@ COPIES = {
     "charts/pgherd/Chart.yaml": rf'^(?:version: |appVersion: ")({NUMBER})',
     "manifests/operator.yaml": IMAGE,
     "examples/application.yaml": IMAGE,
-    "examples/s3.yaml": IMAGE,
     "docs/images.md": IMAGE,
     "docs/install.md": IMAGE,
 }

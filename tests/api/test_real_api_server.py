@@ -195,6 +195,20 @@ def test_status_is_kept(server: KubeServer) -> None:
         server.call("DELETE", f"{GROUP}/postgresqls/{name}")
 
 
+def test_a_configuration_that_no_operator_reads_says_so(server: KubeServer) -> None:
+    document = {"kind": "OperatorConfiguration", "metadata": {"name": "second"}, "configuration": {}}
+    path = f"{GROUP}/operatorconfigurations/second"
+    assert create(server, "operatorconfigurations", document, dry=False).code == 201
+    try:
+        (condition,) = server.call("GET", path).body["status"]["conditions"]
+        assert (condition["status"], condition["reason"]) == ("Unknown", "NotRead")
+        assert "POSTGRES_OPERATOR_CONFIGURATION_OBJECT" in condition["message"]
+        table = server.call("GET", path, Accept="application/json;as=Table;v=v1;g=meta.k8s.io").body
+        assert table["rows"][0]["cells"][-1] == "NotRead"
+    finally:
+        server.call("DELETE", path)
+
+
 def test_the_default_configuration_survives_the_server(server: KubeServer) -> None:
     config = default_configuration()
     answer = create(server, "operatorconfigurations", to_crd(config)[0])

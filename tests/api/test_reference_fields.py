@@ -141,6 +141,7 @@ def test_names_columns_and_subresources() -> None:
         "Service-Account",
         "Min-Instances",
         "Age",
+        "State",
     ]
     assert "additionalPrinterColumns" not in team["spec"]["versions"][0]
     names = [(one["spec"]["names"]["shortNames"], one["metadata"]["name"]) for one in (configuration, team)]

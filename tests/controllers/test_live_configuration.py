@@ -214,7 +214,7 @@ async def test_a_standby_follows_and_writes_nothing(life: Life) -> None:
     async with life.operating(leads=False) as live:
         life.change(docker_image="two:2")
         await until(lambda: live().docker_image == "two:2", "the new image")
-    assert life.condition() == {}
+    assert life.condition()["reason"] == "NotRead"
     assert life.events() == {}
 
 

@@ -22,6 +22,7 @@ from platforms import Platform, platform
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples/s3.yaml"
+VALUES = EXAMPLE.parent / "values/s3.yaml"
 
 
 @pytest.fixture
@@ -29,19 +30,18 @@ def store() -> Iterator[Platform]:
     """A platform whose clusters are archived as the example says; proofs come each minute."""
     with platform({"kubernetes": {"enable_finalizers": True}}) as made, Servers(made.own_address) as servers:
         where = servers.variables("s3-tls", "")
-        authority, keys, configuration = yaml.safe_load_all(EXAMPLE.read_text())
+        authority, keys = yaml.safe_load_all(EXAMPLE.read_text())
         authority["stringData"]["ca.crt"] = servers.authority.read_text()
         keys["stringData"] |= {**S3_KEYS, "AWS_ENDPOINT": where["AWS_ENDPOINT"]}
         for secret in (authority, keys):
             made.api.call("POST", f"{made.core}/secrets", secret)
         made.operator.start()
-        made.configure(**_of_this_machine(configuration["configuration"]))
+        made.configure(**_of_this_machine(yaml.safe_load(VALUES.read_text())["configuration"]))
         yield made
 
 
 def _of_this_machine(configuration: dict[str, Any]) -> dict[str, Any]:
-    """The example's configuration with the images that are here, and a store of one bucket."""
-    del configuration["docker_image"], configuration["logical_backup"]["logical_backup_docker_image"]
+    """The example's configuration for a store of one bucket."""
     configuration["logical_backup"]["logical_backup_s3_bucket"] = BUCKET
     return {**configuration, "enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
 

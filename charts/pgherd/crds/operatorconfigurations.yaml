@@ -1200,6 +1200,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
             x-kubernetes-preserve-unknown-fields: true
+            default:
+              conditions:
+              - type: ConfigurationValid
+                status: Unknown
+                reason: NotRead
+                message: no operator has reported on this object. An operator reads only the one in its own namespace that
+                  its variable POSTGRES_OPERATOR_CONFIGURATION_OBJECT names. With Helm, put the options into the value configuration
     additionalPrinterColumns:
     - name: Image
       type: string
@@ -1216,3 +1223,6 @@ spec:
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: State
+      type: string
+      jsonPath: .status.conditions[?(@.type=="ConfigurationValid")].reason

@@ -50,6 +50,14 @@ _STATUS: dict[str, Any] = {
         "x-kubernetes-list-map-keys": ["type"],
     },
 }
+_NOT_READ = {
+    "type": "ConfigurationValid",
+    "status": "Unknown",
+    "reason": "NotRead",
+    "message": "no operator has reported on this object. An operator reads only the one in its own namespace that its "
+    "variable POSTGRES_OPERATOR_CONFIGURATION_OBJECT names. With Helm, put the options into the value configuration",
+}
+"""The API server's default. No operator can say this, because each may read only its own configuration."""
 
 
 def _status(**more: Any) -> dict[str, Any]:
@@ -131,8 +139,10 @@ def operator_configuration_crd(categories: Sequence[str] = CATEGORIES) -> dict[s
         ("Service-Account", "string", ".configuration.kubernetes.pod_service_account_name"),
         ("Min-Instances", "integer", ".configuration.min_instances"),
         ("Age", "date", ".metadata.creationTimestamp"),
+        ("State", "string", '.status.conditions[?(@.type=="ConfigurationValid")].reason'),
     )
-    schema = _object("configuration", structural(OperatorConfiguration), "Settings of the operator.", _status())
+    status = _status() | {"default": {"conditions": [_NOT_READ]}}
+    schema = _object("configuration", structural(OperatorConfiguration), "Settings of the operator.", status)
     names = _names("OperatorConfiguration", "operatorconfigurations", "opconfig", categories)
     return _definition(names, schema, columns)
 
