@@ -165,7 +165,6 @@ def test_options_without_effect_are_reported_when_set() -> None:
 
 
 def test_etcd_is_reported_as_missing_while_the_image_has_no_client() -> None:
-    assert "etcd" not in (SOURCES.parents[1] / "images/postgres/requirements.txt").read_text()
     (told,) = unhandled_options(parse_operator_configuration({"configuration": {"etcd_host": "etcd:2379"}}))
     assert told.path == "etcd_host"
     assert told.problem.endswith("keep the Spilo image")

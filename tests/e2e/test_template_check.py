@@ -69,18 +69,18 @@ def test_an_image_is_tried_against_the_data(shared: Platform, new_cluster: Calla
 
 
 @pytest.mark.long  # tests/plan/test_template_check.py and tests/instance/test_image_check.py have the two halves
-def test_the_only_member_keeps_running_with_a_store_that_its_image_lacks() -> None:
+def test_the_only_member_keeps_running_with_an_option_that_its_image_refuses() -> None:
     with platform({}) as place:
         place.operator.start()
         cluster = Cluster(place.api, "acid-alone").create(**ALONE)
         cluster.wait_settled(members=1)
         before = member(cluster)
         with Writer(cluster) as writer:
-            place.settings(etcd_host="127.0.0.1:1")
-            held(cluster, "ETCD_HOST failed the check: Patroni's DCS etcd: this image has no client for it")
+            place.settings(teams_api={"pam_configuration": "wrong"})
+            held(cluster, "PAM_OAUTH2 failed the check: PAM_OAUTH2: needs an https URL")
             writer.progress()
             assert (cluster.ask("SELECT 1"), cluster.condition("Ready")["status"]) == (1, "True")
-            place.settings(etcd_host="")
+            place.settings(teams_api={"pam_configuration": None})
             cluster.wait_settled(members=1)
             assert (member(cluster), writer.lost()) == (before, set())
 

@@ -32,6 +32,7 @@ CURRENT, WITHOUT_PROGRAM = "current image", "Spilo or an early release"
 def check(installation: Path, major: int, needs: Needs, kind: str = CURRENT, **options: Any) -> tuple[int, str]:
     """Run the pod's command in an image with one installation. Return its exit status and termination message."""
     resource = manifest(postgresql={"version": str(options.pop("version", major))})
+    store = options.pop("store", {})
     (container,) = desired_check(context(resource, options), needs)["spec"]["containers"]
     sandbox = probe(binaries(18), namespaces=False)
     with tempfile.TemporaryDirectory(prefix="check-") as name:
@@ -47,6 +48,7 @@ def check(installation: Path, major: int, needs: Needs, kind: str = CURRENT, **o
         (root / f"usr/lib/postgresql/{major}").symlink_to(installation)
         variables = {one["name"]: expand(one.get("value", ""), {}) for one in container["env"]}
         variables |= {
+            **store,
             "HOSTNAME": "check",
             "POD_IP": "127.0.0.1",
             "PGHERD_POD_ROOT": name,
@@ -139,7 +141,7 @@ def test_a_newer_extension_version_and_a_missing_locale_are_refused() -> None:
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        ({"etcd_host": "127.0.0.1:1"}, "Patroni's DCS etcd: this image has no client for it. Remove the option"),
+        ({"store": {"ZOOKEEPER_HOSTS": "127.0.0.1:1"}}, "Patroni's DCS zookeeper: this image has no client for it"),
         ({"pam_configuration": "wrong"}, "PAM_OAUTH2: needs an https URL"),
     ],
 )
