@@ -12,6 +12,8 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
+import janitor
+
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
 # `PGHERD_RANDOM=1 make test` draws new ones, and twice as many.
 settings.register_profile(
@@ -48,6 +50,7 @@ if sys.version_info < (3, 11, 5):
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    janitor.watch()
     # pytest-xdist would order the groups by their number of tests, which says little about their duration.
     config.option.loadscopereorder = False
     gc.set_threshold(20_000)

@@ -24,6 +24,7 @@ from localkube.node.images import Images
 from localkube.node.processes import end_pods
 from localkube.runners import equip
 from localkube.verbs import Verbs
+from scratch import disk_folder
 
 PATIENCE = 120.0
 IMAGES: Object = {
@@ -111,7 +112,7 @@ class LocalMachine:
 @contextlib.asynccontextmanager
 async def local_machine(home: Path | None = None, **settings: Any) -> AsyncIterator[LocalMachine]:
     """Run a localkube. If ``home`` is given, it is kept with its pods. Otherwise everything is stopped and removed."""
-    place = home or Path(tempfile.mkdtemp(prefix="lk-"))
+    place = home or disk_folder("lk-")
     place.chmod(0o755)
     network = settings.pop("network", f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24")
     chosen = NodeSettings(

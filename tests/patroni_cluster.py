@@ -11,7 +11,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request
@@ -22,6 +21,7 @@ from pathlib import Path
 
 from kubeservers import KubeServer, own_kubernetes
 from postgresql_server import binaries, free_port
+from scratch import disk_folder
 
 START_SECONDS = 240
 MAJOR = 17
@@ -48,7 +48,7 @@ class PatroniMember:
 @contextmanager
 def patroni_cluster() -> Iterator[tuple[PatroniMember, PatroniMember]]:
     """Two members, the first leads, the second streams; Patroni answers on both."""
-    folder = Path(tempfile.mkdtemp(prefix="pgherd-patroni-"))
+    folder = disk_folder("pgherd-patroni-")
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)
         kubernetes = stack.enter_context(own_kubernetes(folder))

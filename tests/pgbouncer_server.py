@@ -17,6 +17,7 @@ import pytest
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
 from postgresql_server import UNPRIVILEGED_ID, free_port, unprivileged
+from scratch import disk_folder
 
 START_SECONDS = 60
 
@@ -36,7 +37,7 @@ def running_pgbouncer(sections: Mapping[str, Mapping[str, str]], user_list: str)
     """Run it with the sections of an ini file until the end of the block; host and port."""
     pgbouncer = program()
     host, port = "127.0.0.1", free_port("127.0.0.1")
-    folder = Path(tempfile.mkdtemp(prefix="pgherd-pgbouncer-"))
+    folder = disk_folder("pgherd-pgbouncer-")
     try:
         folder.chmod(0o755)
         users, ini, log = folder / "userlist.txt", folder / "pgbouncer.ini", folder / "log"

@@ -5,18 +5,17 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-import tempfile
 import urllib.error
 import urllib.request
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from pathlib import Path
 from typing import BinaryIO
 
 from localkube.node.sandbox import probe
 from pgbouncer_server import program
 from pgherd_pooler.gate import PORT, sign
 from postgresql_server import binaries
+from scratch import disk_folder
 
 PASSWORD = "of the pooler"
 SETUP = (
@@ -34,7 +33,7 @@ def pooler_pod(
     address: tuple[str, int], server: tuple[str, int], more: Mapping[str, str], log: BinaryIO | None = None
 ) -> Iterator[subprocess.Popen]:
     """Start the process with ``more`` variables. It may not accept clients yet."""
-    root = Path(tempfile.mkdtemp(prefix="pgherd-pooler-"))
+    root = disk_folder("pgherd-pooler-")
     sandbox = probe(binaries(18), namespaces=False)
     for folder in ("usr/sbin", "tmp", "etc/pgbouncer"):
         (root / folder).mkdir(parents=True)

@@ -7,6 +7,8 @@ import os
 import tempfile
 from pathlib import Path
 
+import janitor
+
 MEMORY = "/dev/shm"
 IN_MEMORY = "PGHERD_TEST_IN_MEMORY"
 """A program other than pytest sets this variable to use the memory too."""
@@ -21,7 +23,14 @@ def scratch_folder(prefix: str, disk: str | None = None) -> Path:
     faults always use the disk.
     """
     in_memory = os.environ.keys() & {"PYTEST_VERSION", IN_MEMORY} and _memory_is_usable()
-    return Path(tempfile.mkdtemp(prefix=prefix, dir=MEMORY if in_memory else disk))
+    return disk_folder(prefix, MEMORY if in_memory else disk)
+
+
+def disk_folder(prefix: str, parent: str | None = None) -> Path:
+    """Create a folder that does not outlast the run, by default in the temporary directory."""
+    folder = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
+    janitor.adopt(folder)
+    return folder
 
 
 @functools.cache

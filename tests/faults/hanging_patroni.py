@@ -18,7 +18,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -32,6 +31,7 @@ from faults.workloads import Append
 from localkube.node import processes
 from platforms import Api, eventually, signal_all
 from postgresql_server import binaries
+from scratch import disk_folder
 from system_processes import command_lines
 
 ROUNDS, SUSPENDED_SECONDS, MEMBERS = 30, 45, 3
@@ -40,7 +40,7 @@ ROUNDS, SUSPENDED_SECONDS, MEMBERS = 30, 45, 3
 @contextlib.contextmanager
 def local_cluster() -> Iterator[Cluster]:
     """Run ``pgherd up`` in a temporary home. The home is kept after a failure."""
-    home = Path(tempfile.mkdtemp(prefix="pgh-", dir="/var/tmp"))
+    home = disk_folder("pgh-", "/var/tmp")
     home.chmod(0o755)
     resource = manifest("acid-hangs", numberOfInstances=MEMBERS)
     resource["spec"]["patroni"] = SYNCHRONOUS

@@ -3,7 +3,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,6 +10,7 @@ import pytest
 
 from images.containers import missing, mounted, outdated
 from instance.api_server import ApiServer, localkube
+from scratch import disk_folder
 
 NAMED = os.environ.get("PGHERD_TEST_IMAGES", "").split()
 """The images of a release, whose tests must not be skipped."""
@@ -63,7 +63,7 @@ def image(request: pytest.FixtureRequest) -> Iterator[tuple[str, Path]]:
 @pytest.fixture(scope="module")
 def api() -> Iterator[ApiServer]:
     """The API server for Patroni's state."""
-    folder = Path(tempfile.mkdtemp(prefix="pgi-image-"))
+    folder = disk_folder("pgi-image-")
     folder.chmod(0o755)
     try:
         with localkube(folder) as api:

@@ -9,12 +9,10 @@ from __future__ import annotations
 
 import os
 import shutil
-import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import groupby
-from pathlib import Path
 from typing import Any
 
 import psycopg
@@ -33,6 +31,7 @@ from pgherd.postgres.connection import connect
 from plan.worlds import LEADER, make_cluster
 from postgres.naive_operator import Names, reconcile
 from postgresql_server import Server, running_server
+from scratch import disk_folder
 
 EVERYTHING = os.environ.get("PGHERD_ATTACKS") == "all"
 PASSES = 4
@@ -229,7 +228,7 @@ def test_there_are_enough_of_them() -> None:
 @pytest.fixture(scope="module")
 def trouble() -> Iterator[Server]:
     """A server with an extension whose scripts are as careless as many are."""
-    folder = Path(tempfile.mkdtemp(prefix="pgherd-extensions-"))
+    folder = disk_folder("pgherd-extensions-")
     try:
         folder.chmod(0o755)
         (folder / "extension").mkdir()

@@ -6,9 +6,7 @@ import asyncio
 import os
 import shutil
 import subprocess
-import tempfile
 from collections.abc import AsyncIterator, Sequence
-from pathlib import Path
 
 import pytest
 
@@ -16,6 +14,7 @@ from pgherd.kube.execute import Executed
 from pgherd.observe.parameter_trial import Ask, _Answer, command, refused_parameters
 from plan.worlds import LEADER, One, observed
 from postgresql_server import Server, unprivileged
+from scratch import disk_folder
 
 SOUND = {"TimeZone": "Europe/Berlin", "max_connections": "100", "shared_preload_libraries": "", "log_connections": "on"}
 
@@ -23,7 +22,7 @@ SOUND = {"TimeZone": "Europe/Berlin", "max_connections": "100", "shared_preload_
 @pytest.fixture
 async def ask(server: Server) -> AsyncIterator[Ask]:
     """Runs trials as a pod does, beside the server's data."""
-    root = Path(tempfile.mkdtemp(prefix="pgherd-trial-"))
+    root = disk_folder("pgherd-trial-")
     root.chmod(0o777)
     (root / "data").symlink_to(server.log.parent / "data")
 

@@ -26,6 +26,7 @@ from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.recorder import Recorder
 from pgherd_instance.sampler.store import Store
 from postgresql_server import UNPRIVILEGED_ID, binaries, free_port, unprivileged
+from scratch import disk_folder
 
 SETTINGS = {
     "listen_addresses": "127.0.0.1",
@@ -134,7 +135,7 @@ def wait(attempt: Callable[[], Any]) -> Any:
 def running_shop(major: int = 18, **settings: str) -> Iterator[Shop]:
     """Start a server. ``PGHERD_TEST_POSTGRESQL`` names another ``bin`` directory, such as that of version 12."""
     programs = Path(os.environ.get("PGHERD_TEST_POSTGRESQL") or binaries(major) / "bin")
-    folder = Path(tempfile.mkdtemp(prefix="pgherd-shop-"))
+    folder = disk_folder("pgherd-shop-")
     if os.getuid() == 0:
         os.chown(folder, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
     with contextlib.ExitStack() as stack:

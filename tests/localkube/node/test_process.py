@@ -9,7 +9,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -23,6 +22,7 @@ from local_machine import IMAGES
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
 from postgresql_server import free_port
+from scratch import disk_folder
 
 pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl: get one from kubernetes.io")
 T = TypeVar("T")
@@ -77,7 +77,7 @@ def until(what: str, ready: Callable[[], T]) -> T:
 
 @pytest.fixture
 def running() -> Iterator[Running]:
-    home = Path(tempfile.mkdtemp(prefix="lk-"))
+    home = disk_folder("lk-")
     home.chmod(0o755)
     (home / "programs.yaml").write_text(yaml.safe_dump({"images": IMAGES}))
     network = f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24"
