@@ -65,7 +65,7 @@ check: ## check format, lint, wording, types and import contracts
 	@hack/environment.sh development
 	$(BIN)/ruff format --check src tests benchmarks hack images
 	$(BIN)/ruff check src tests benchmarks hack images
-	$$($(BIN)/python hack/programs.py shellcheck) hack/*.sh hack/release/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
+	$$($(BIN)/python hack/programs.py shellcheck) .ci/* hack/*.sh hack/release/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
 	$$($(BIN)/python hack/programs.py actionlint) -shellcheck=$$($(BIN)/python hack/programs.py shellcheck) .github/workflows/*
 	$(BIN)/python hack/wording.py
 	$(BIN)/mypy

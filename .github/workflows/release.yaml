@@ -18,20 +18,8 @@ env:
 
 jobs:
   test:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    steps:
-      - uses: actions/checkout@v4
-        # Some tests run the previous release from the history.
-        with: {persist-credentials: false, fetch-depth: 0}
-      - run: hack/environment.sh development
-      - name: Check the version
-        run: .venv/bin/python hack/release check "$TAG"
-        env:
-          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
-      # Ubuntu restricts the user namespaces that local pods need without root.
-      - run: sudo --preserve-env=CI bash .ci/run
-      - run: sudo --preserve-env=CI make test-long
+    uses: ./.github/workflows/test.yaml
+    with: {long: true}
 
   build:
     strategy:
@@ -47,6 +35,10 @@ jobs:
         with: {persist-credentials: false}
       - run: sudo apt-get update && sudo apt-get install --yes buildah libossp-uuid16 zstd
       - run: hack/environment.sh development
+      - name: Check the version
+        run: .venv/bin/python hack/release check "$TAG"
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
       - run: .venv/bin/python hack/release build-plugin
       - if: matrix.architecture == 'amd64'
         run: |
