@@ -13,7 +13,7 @@ from typing import Any
 
 from pgherd.api.quantity import parse
 from pgherd.desired.manifest import revealed
-from pgherd.desired.poolers.deployment import MIN_READY_SECONDS
+from pgherd.desired.poolers.deployment import MIN_READY_SECONDS, ONE_AT_A_TIME
 from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 
 _BOOKKEEPING = (
@@ -69,9 +69,9 @@ def _statefulset(object_: dict[str, Any]) -> None:
 
 
 def _deployment(object_: dict[str, Any]) -> None:
-    """Remove ``minReadySeconds``, which only pgherd sets. The Zalando operator replaces all pooler pods at once."""
+    """Remove the pace of a rollout, which only pgherd sets. The Zalando operator replaces all pooler pods at once."""
     _drop(object_["spec"], {"revisionHistoryLimit": 10, "progressDeadlineSeconds": 600, "strategy": _ROLLING})
-    _drop(object_["spec"], {"minReadySeconds": MIN_READY_SECONDS})
+    _drop(object_["spec"], {"minReadySeconds": MIN_READY_SECONDS, "strategy": ONE_AT_A_TIME})
     _template(object_["spec"]["template"])
 
 

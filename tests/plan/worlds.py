@@ -309,6 +309,9 @@ def _children(previous: Context, members: Sequence[One], world: World) -> dict[s
         elif manifest["kind"] == "StatefulSet":
             seen = {"status": {"observedGeneration": 1 if world.statefulset_seen else 0}}
             view = applied(manifest, edited=edited, whole=seen)
+        elif manifest["kind"] == "Deployment":
+            counts = dict.fromkeys(("replicas", "updatedReplicas", "readyReplicas"), manifest["spec"]["replicas"])
+            view = applied(manifest, edited=edited, whole={"status": {"observedGeneration": 1, **counts}})
         else:
             view = applied(manifest, edited=edited)
         found.setdefault(manifest["kind"], {})[_place(name, namespace)] = view

@@ -20,26 +20,35 @@ GATE, GATE_BESIDE_PATRONI = 8008, 8009
 _SIDECARS = {SIDECAR: ("-pooler", GATE_BESIDE_PATRONI), f"{SIDECAR}-repl": ("-pooler-repl", GATE_BESIDE_PATRONI + 1)}
 """Container → end of the pooler's name, and port of its gate."""
 
-_ARRIVED = ("NewReplicaSetAvailable", "ProgressDeadlineExceeded")
+COMPLETE, LATE = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
 """Reasons of a Deployment's condition ``Progressing`` that end a rollout."""
 
 
 @dataclass(frozen=True)
 class RunningPooler:
-    """An existing pooler. ``starting`` is true during the first rollout of its current template."""
+    """An existing pooler.
+
+    ``starting`` is true during the first rollout of its current template. ``late`` is true if that has missed the
+    Deployment's deadline. ``rolling`` is true while old pods remain or new ones have not become ready.
+    """
 
     name: str
     desired: int
     ready: int
     starting: bool = False
     trouble: str = ""
+    rolling: bool = False
+    late: bool = False
 
     @property
     def problem(self) -> str:
         """Description of the problem; empty if the pooler is healthy or starting normally."""
-        if self.ready >= self.desired or (self.starting and not self.trouble):
+        if self.starting and not self.trouble:
             return ""
         reason = f" ({self.trouble})" if self.trouble else ""
+        if self.ready >= self.desired:
+            is_stuck = self.rolling and (self.trouble or self.late)
+            return f"connection pooler {self.name}: its new pods do not become ready{reason}" if is_stuck else ""
         return f"connection pooler {self.name}: {self.ready} of {self.desired} pods are ready{reason}"
 
 
@@ -95,19 +104,32 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
             continue
         own = [pod for pod in everything if pod.metadata.labels.get(LABEL) == name and not pod.metadata.deleting]
         sentences = dict.fromkeys(text for pod in own for text in troubles(pod))
+        progress = _progress(deployment)
         poolers.append(
             RunningPooler(
                 name=name,
                 desired=deployment.spec.replicas,
                 ready=deployment.status.ready_replicas,
-                starting=_is_starting(deployment),
+                starting=progress not in (COMPLETE, LATE),
                 trouble="; ".join(sentences),
+                rolling=_is_rolling(deployment, progress),
+                late=progress == LATE,
             )
         )
     return tuple(poolers)
 
 
-def _is_starting(deployment: Deployment) -> bool:
+def _progress(deployment: Deployment) -> str:
+    """Return the reason of the condition ``Progressing``; empty if that describes an earlier generation."""
     status = deployment.status
-    progress = next((condition.reason for condition in status.conditions if condition.type == "Progressing"), "")
-    return status.observed_generation < deployment.metadata.generation or progress not in _ARRIVED
+    if status.observed_generation < deployment.metadata.generation:
+        return ""
+    return next((condition.reason for condition in status.conditions if condition.type == "Progressing"), "")
+
+
+def _is_rolling(deployment: Deployment, progress: str) -> bool:
+    """The counts come first, because the condition also waits for ``minReadySeconds`` after the last pod."""
+    status = deployment.status
+    if status.observed_generation < deployment.metadata.generation or status.replicas > status.updated_replicas:
+        return True
+    return progress != COMPLETE and status.ready_replicas < deployment.spec.replicas

@@ -18,6 +18,8 @@ from pgherd.forecast.objects import by_others, pod
 from pgherd.forecast.world import World
 from pgherd.plan.comparison.template import images, template_of
 
+_COUNTS = ("replicas", "updated_replicas", "ready_replicas")
+
 
 def controllers_observe(world: World) -> None:
     """Let StatefulSets and Deployments observe their latest generation. Pods of Deployments become ready."""
@@ -25,7 +27,7 @@ def controllers_observe(world: World) -> None:
         for view in world.observed.children.get(kind, {}).values():
             generation = view.metadata.generation
             if isinstance(view, StatefulSet | Deployment) and view.status.observed_generation != generation:
-                ready = {"ready_replicas": view.spec.replicas} if isinstance(view, Deployment) else {}
+                ready = dict.fromkeys(_COUNTS, view.spec.replicas) if isinstance(view, Deployment) else {}
                 status = msgspec.structs.replace(view.status, observed_generation=generation, **ready)
                 world.put(kind, msgspec.structs.replace(view, status=status))
 

@@ -13,6 +13,11 @@ StatefulSet/acid-demo:
               topologyKey: kubernetes.io/hostname
 Deployment/acid-demo-pooler:
   spec:
+    strategy:
+      type: RollingUpdate
+      rollingUpdate:
+        maxSurge: 0
+        maxUnavailable: 1
     template:
       spec:
         affinity:
@@ -26,6 +31,11 @@ Deployment/acid-demo-pooler:
               topologyKey: kubernetes.io/hostname
 Deployment/acid-demo-pooler-repl:
   spec:
+    strategy:
+      type: RollingUpdate
+      rollingUpdate:
+        maxSurge: 0
+        maxUnavailable: 1
     template:
       spec:
         affinity:

@@ -105,11 +105,18 @@ def desired_pooler_deployment(ctx: Context, role: ServiceRole) -> Manifest:
         "spec": {
             "replicas": 0 if ctx.postgresql.spec.hibernated else pooler_instances(ctx),
             "minReadySeconds": MIN_READY_SECONDS,
-            **({"strategy": ONE_AT_A_TIME} if pooler_instances(ctx) >= MANY else {}),
+            **({"strategy": ONE_AT_A_TIME} if _goes_without_surge(ctx) else {}),
             "selector": {"matchLabels": pooler_selector(ctx, role)},
             "template": {"metadata": present(template_metadata), "spec": _pod(ctx, role)},
         },
     }
+
+
+def _goes_without_surge(ctx: Context) -> bool:
+    """The only pod keeps its surge, because clients would have no pooler until the new pod is ready."""
+    kubernetes = ctx.config.kubernetes
+    is_apart = kubernetes.enable_pod_antiaffinity and not kubernetes.pod_antiaffinity_preferred_during_scheduling
+    return pooler_instances(ctx) >= (2 if is_apart else MANY)
 
 
 def _rotation(ctx: Context) -> dict[str, str]:

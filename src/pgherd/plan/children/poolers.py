@@ -1,5 +1,7 @@
 """Connection poolers: user list, Deployment, service (spec objects 9). The Deployment replaces its pods by itself.
 
+A change is complete when all pods have the new template.
+
 When PgBouncer moves into the database pods or back, it stays reachable: the Service switches once all new pods are
 ready, and the old pods are removed after that.
 
@@ -13,7 +15,7 @@ from dataclasses import replace
 
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.poolers.container import PLACES
-from pgherd.desired.poolers.deployment import desired_pooler
+from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Pod
@@ -25,7 +27,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
-from pgherd.plan.steps import Apply, Delete, Step, Wait
+from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 
 RECHECK = 10.0
 
@@ -45,10 +47,33 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
                 yield Blocked(f"switch Service/{manifest['metadata']['name']} to the new pods", missing)
                 continue
             if manifest["kind"] == "Deployment":
-                manifest = with_present_template(cluster, manifest)
+                manifest = _with_room(cluster, with_present_template(cluster, manifest))
             for step in plan_apply(cluster, manifest):
                 yield _with_impact(cluster, step)
     yield from _flagged_pods(cluster)
+    yield from _rollouts(cluster)
+
+
+def _rollouts(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Wait for each Deployment until its own deadline, and report pods that do not start."""
+    desired = {pooler_name(cluster.context, role) for role in poolers(cluster.context)}
+    for pooler in cluster.observed.poolers:
+        if not pooler.rolling or pooler.name not in desired or runs_beside_postgresql(cluster.context):
+            continue
+        if pooler.problem:
+            yield Blocked(f"the rollout of Deployment/{pooler.name}", pooler.problem)
+        if not pooler.late:
+            yield Wait(reason=f"connection pooler {pooler.name} is rolling out", seconds=RECHECK)
+
+
+def _with_room(cluster: Cluster, manifest: Manifest) -> Manifest:
+    """Give up the surge once the scheduler reports that the old pod keeps the new one off a node."""
+    name = manifest["metadata"]["name"]
+    is_crowded = any(
+        pooler.name == name and pooler.rolling and "anti-affinity" in pooler.trouble
+        for pooler in cluster.observed.poolers
+    )
+    return {**manifest, "spec": {**manifest["spec"], "strategy": ONE_AT_A_TIME}} if is_crowded else manifest
 
 
 def _flagged_pods(cluster: Cluster) -> Iterator[Step]:
