@@ -50,6 +50,11 @@ class ApiRefusal(Exception):
         self.code = code
 
 
+def url_host(address: str) -> str:
+    """Return an address as a URL has it: in brackets for IPv6."""
+    return f"[{address}]" if ":" in address else address
+
+
 def _pool(**verification: Any) -> urllib3.PoolManager:
     return urllib3.PoolManager(retries=False, timeout=30.0, maxsize=8, **verification)
 

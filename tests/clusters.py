@@ -17,7 +17,7 @@ import urllib3
 import yaml
 from psycopg import sql
 
-from api_client import Api, eventually
+from api_client import Api, eventually, url_host
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load
 
@@ -144,7 +144,7 @@ class Cluster:
         """Return the response of Patroni's REST API in a pod, or None if it does not answer."""
         address = self.pods()[pod]["status"].get("podIP", "")
         try:
-            return self.api.pool.request("GET", f"http://{address}:8008/{path}", timeout=5.0).json()
+            return self.api.pool.request("GET", f"http://{url_host(address)}:8008/{path}", timeout=5.0).json()
         except (urllib3.exceptions.HTTPError, ValueError):
             return None
 

@@ -64,7 +64,8 @@ def offers() -> frozenset[str]:
     if owned():
         recorded = os.environ.get("PGHERD_RECORDED_RIGHTS")
         rights = frozenset({"rights"} if recorded and any(Path(recorded).iterdir()) else ())
-        return rights | {"nodes", "outages", "processes", "control-plane"}
+        ipv6 = {"ipv6"} if (Path(os.environ["PGHERD_KUBERNETES_HOME"]) / "ipv6").exists() else set()
+        return rights | ipv6 | {"nodes", "outages", "processes", "control-plane"}
     workers = Api.of_kubeconfig(kubeconfig()).get("/api/v1/nodes")["items"]
     return frozenset({"nodes"}) if len(workers) > 1 else frozenset()
 

@@ -21,7 +21,10 @@ from email.utils import formatdate
 from pathlib import Path
 from typing import Self
 
+from api_client import eventually, url_host
 from fetched import fetched
+from pgarchive.errors import ArchiveError
+from pgarchive.store import Store, open_store
 from postgresql_server import free_port
 from scratch import disk_folder
 
@@ -110,8 +113,11 @@ class Servers:
         options = [f"-dir={folder}", f"-ip={self._host}", f"-ip.bind={self._host}", "-admin.ui=false", "-webdav=false"]
         environment = {**os.environ, **S3_KEYS, "S3_BUCKET": BUCKET, "GOMEMLIMIT": "300MiB", "TMPDIR": str(folder)}
         self._run([str(program), "mini", *options, *more, f"-s3.port={port}"], environment)
-        address = f"{'https' if more else 'http'}://{self._host}:{port}"
+        address = f"{'https' if more else 'http'}://{url_host(self._host)}:{port}"
         _wait_for_answer(f"{address}/{BUCKET}", self.authority if more else None)
+        authority = {"WALG_S3_CA_CERT_FILE": str(self.authority)} if more else {}
+        store = open_store({"WALG_S3_PREFIX": f"s3://{BUCKET}/start", "AWS_ENDPOINT": address, **S3_KEYS, **authority})
+        eventually(lambda: _takes_writes(store), "SeaweedFS has created its bucket")
         return address
 
     def _start_azure(self) -> str:
@@ -164,6 +170,15 @@ def _wait_for_answer(url: str, authority: Path | None = None) -> None:
         if time.monotonic() > deadline:
             raise TimeoutError(f"{url} did not answer within {START_SECONDS} s")
         time.sleep(0.1)
+
+
+def _takes_writes(store: Store) -> bool:
+    try:
+        store.write("trial", [b""])
+    except ArchiveError:
+        return False
+    store.delete(["trial"])
+    return True
 
 
 def _make_container(address: str) -> None:

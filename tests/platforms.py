@@ -51,6 +51,7 @@ NEEDS = {
     "full-volumes": "volumes that have an end: localkube, started by root",
     "nodes": "two nodes with a scheduler and controllers of Kubernetes' own",
     "rights": "what a whole run recorded of rights (make test-kubernetes, with an API server that writes an audit log)",
+    "ipv6": "pods with only IPv6 addresses (PGHERD_KUBERNETES_IPV6=1 make kubernetes)",
     "outages": "shared nodes that may be drained, cut off or powered off (make kubernetes)",
 }
 CONFIGURATION = "operator"
@@ -80,7 +81,8 @@ class Platform(ABC):
     def own_address(self) -> str:
         """Return the address at which pods reach a server that a test starts."""
         server = urlsplit(self.api.server)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as towards:
+        family = socket.AF_INET6 if ":" in str(server.hostname) else socket.AF_INET
+        with socket.socket(family, socket.SOCK_DGRAM) as towards:
             towards.connect((server.hostname, server.port))
             return str(towards.getsockname()[0])
 

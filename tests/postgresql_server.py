@@ -39,7 +39,7 @@ def package_cache() -> Path:
 
 def free_port(host: str) -> int:
     """Return an unused port."""
-    with socket.socket() as listener:
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as listener:
         listener.bind((host, 0))
         return int(listener.getsockname()[1])
 

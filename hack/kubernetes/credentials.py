@@ -14,7 +14,7 @@ import subprocess
 from typing import Any
 
 from client import PORT
-from layout import CONTROL_PLANE, KEYS, NODES
+from layout import CONTROL_PLANE, IPV6, IPV6_MARK, KEYS, NETWORK, NODES
 
 IDENTITIES = {
     "admin": ("admin", "system:masters"),
@@ -25,12 +25,14 @@ IDENTITIES = {
 }
 """Name of the kubeconfig to user and group."""
 SERVICE = "kubernetes.default.svc.cluster.local"
-NAMES = f"DNS:kubernetes.default.svc,DNS:{SERVICE},IP:{CONTROL_PLANE.address},IP:10.96.0.1,IP:127.0.0.1"
+NAMES = f"DNS:kubernetes.default.svc,DNS:{SERVICE},IP:{CONTROL_PLANE.address},IP:{NETWORK.api},IP:127.0.0.1"
 
 
 def make() -> None:
     """Create all missing credentials. The token list is written last and atomically."""
     KEYS.mkdir(parents=True, exist_ok=True, mode=0o700)
+    if IPV6:
+        IPV6_MARK.touch()
     certificate("apiserver", "/CN=kube-apiserver", NAMES)
     certificate("kubelet-client", "/O=system:masters/CN=kube-apiserver-kubelet-client", "DNS:kubelet-client")
     certificate("accounts", "/CN=accounts", "DNS:accounts")
@@ -59,7 +61,7 @@ def certificate(name: str, subject: str, alternatives: str) -> None:
 def kubeconfig(token: str) -> dict[str, Any]:
     """Return a self-contained kubeconfig that can be copied."""
     authority = base64.b64encode((KEYS / "apiserver.crt").read_bytes()).decode()
-    server = f"https://{CONTROL_PLANE.address}:{PORT}"
+    server = f"https://[{CONTROL_PLANE.address}]:{PORT}" if IPV6 else f"https://{CONTROL_PLANE.address}:{PORT}"
     return {
         "apiVersion": "v1",
         "kind": "Config",

@@ -23,6 +23,9 @@ ADMIN = KEYS / "admin.kubeconfig"
 PROGRAMS = HOME / "binaries"
 CGROUPS = "pgherd-" + hashlib.sha256(str(HOME).encode()).hexdigest()[:8]
 """Prefix of the cluster's control groups. It is unique to the folder."""
+IPV6_MARK = HOME / "ipv6"
+IPV6 = IPV6_MARK.exists() or (bool(os.environ.get("PGHERD_KUBERNETES_IPV6")) and not ADMIN.exists())
+"""True if nodes, pods and Services have only IPv6 addresses. A cluster keeps the family of its first start."""
 
 
 class Unable(Exception):
@@ -51,6 +54,27 @@ class Machine:
         return f"{CGROUPS}-{self.name}"
 
 
-CONTROL_PLANE = Machine("control-plane", "10.245.0.1")
-NODES = (Machine("node-1", "10.245.0.11", "10.244.1.0/24"), Machine("node-2", "10.245.0.12", "10.244.2.0/24"))
+@dataclass(frozen=True)
+class Network:
+    """The addresses of one family. ``machine`` and ``node_pods`` are templates for a number.
+
+    ``options`` follow a machine's address in ``ip addr add``. ``api`` is the address of the Service ``kubernetes``.
+    """
+
+    machine: str
+    options: str
+    node_pods: str
+    all_pods: str
+    services: str
+    api: str
+    everywhere: str
+
+
+NETWORK = (
+    Network("fd00:245::{}", "/64 nodad", "fd00:244:0:{}::/64", "fd00:244::/56", "fd00:96::/112", "fd00:96::1", "::/0")
+    if IPV6
+    else Network("10.245.0.{}", "/24", "10.244.{}.0/24", "10.244.0.0/16", "10.96.0.0/16", "10.96.0.1", "0.0.0.0/0")
+)
+CONTROL_PLANE = Machine("control-plane", NETWORK.machine.format(1))
+NODES = tuple(Machine(f"node-{n}", NETWORK.machine.format(10 + n), NETWORK.node_pods.format(n)) for n in (1, 2))
 MACHINES = {machine.name: machine for machine in (CONTROL_PLANE, *NODES)}

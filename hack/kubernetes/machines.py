@@ -14,10 +14,11 @@ import select
 import shutil
 import subprocess
 import sys
+from dataclasses import asdict
 from pathlib import Path
 from string import Template
 
-from layout import CONTROL_PLANE, HERE, HOME, KEYS, MACHINES, NODES, PROGRAMS, Machine, Unable
+from layout import CONTROL_PLANE, HERE, HOME, KEYS, MACHINES, NETWORK, NODES, PROGRAMS, Machine, Unable
 from waiting import PATIENCE, wait
 
 ETC = HERE / "etc"
@@ -33,6 +34,8 @@ def configure(machine: Machine) -> None:
     """Write the machine's files from ``etc``, with the names and paths of this cluster."""
     values = {"folder": machine.folder, "keys": KEYS, "programs": PROGRAMS, "python": sys.executable, "here": HERE}
     values |= {key: getattr(machine, key) for key in ("name", "address", "pods", "cgroup")}
+    values |= {**asdict(NETWORK), "control_plane": CONTROL_PLANE.address}
+    values |= {f"{key}_{n}": getattr(node, key) for n, node in enumerate(NODES, 1) for key in ("address", "pods")}
     shutil.rmtree(machine.folder / "services", ignore_errors=True)
     source = ETC / ("node" if machine in NODES else machine.name)
     for template in (path for path in source.rglob("*") if path.is_file()):
@@ -140,7 +143,7 @@ def connect(node: Machine) -> None:
     ip(CONTROL_PLANE, f"link add {node.name} type veth peer name eth0 netns {pid_of(node)}")
     ip(CONTROL_PLANE, f"link set {node.name} master nodes up")
     routes = [f"route add {other.pods} via {other.address}" for other in NODES if other != node]
-    ip(node, "link set eth0 up", f"addr add {node.address}/24 dev eth0", *routes)
+    ip(node, "link set eth0 up", f"addr add dev eth0 {node.address}{NETWORK.options}", *routes)
 
 
 def plug(node: Machine, desired: str) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from api_client import url_host
 from clusters import Cluster, example
 from operation_objects import ask
 from platforms import Platform, eventually
@@ -72,7 +73,7 @@ def pool_sizes_change_in_running_pods(cluster: Cluster) -> None:
 
     def reported(variable: str) -> list[str]:
         answers = (
-            cluster.api.pool.request("GET", f"http://{pod['status'].get('podIP')}:8008/settings").json()
+            cluster.api.pool.request("GET", f"http://{url_host(pod['status'].get('podIP', ''))}:8008/settings").json()
             for _, pod in sorted(pods().items(), key=lambda item: "-pooler-repl-" in item[0])
         )
         return [answer[f"CONNECTION_POOLER_{variable}"] for answer in answers]

@@ -10,7 +10,7 @@ failCgroupV1: false
 failSwapOn: false
 makeIPTablesUtilChains: false
 # CoreDNS runs next to the API server and is reached without a Service.
-clusterDNS: [10.245.0.1]
+clusterDNS: ["$control_plane"]
 clusterDomain: cluster.local
 resolvConf: ""
 podLogsDir: $folder/log/pods
