@@ -22,5 +22,6 @@ async def login(invocation: Invocation, name: str, database: str) -> None:
     address = service["spec"].get("clusterIP") or "None"
     host = address if address != "None" else f"{name}.{session.namespace}.svc"
     output.note(given.message)
+    host = f"[{host}]" if ":" in host else host
     user, password = quote(given.role, safe=""), given.password.reveal()
     sys.stdout.write(f"postgresql://{user}:{password}@{host}:5432/{quote(database, safe='')}?sslmode=require\n")
