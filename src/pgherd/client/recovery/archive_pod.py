@@ -19,7 +19,8 @@ from pgherd.facts.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
 
-PROGRAM = "read-archive"
+PROGRAM, READER = "read-archive", "archive"
+"""The program, and the name of its container."""
 ENDS_WITHIN = 300
 """Timeout in seconds. An archive may contain a million files."""
 PAUSE = 0.3
@@ -54,7 +55,7 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
         last = await _last_line(session, reader)
     finally:
         await session.kube.delete(PODS.at(session.namespace, reader), grace=0)
-    if ended.status.phase != "Succeeded":
+    if _exit_code(ended) != 0:
         reason = last.partition("ERROR root: ")[2] or "; ".join(troubles(ended)) or ended.status.message
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
     archives: list[Archive] = json.loads(last)
@@ -69,7 +70,7 @@ def pod_spec(template: Mapping[str, Any], command: Sequence[str]) -> dict[str, A
     kept = ("image", "imagePullPolicy", "envFrom", "securityContext")
     container = {
         **{key: member[key] for key in kept if key in member},
-        "name": "archive",
+        "name": READER,
         "command": list(command),
         "env": [entry for entry in member.get("env") or () if entry["name"] not in _OF_THE_SERVER],
         "volumeMounts": [mount for mount in member.get("volumeMounts") or () if mount["name"] in mounted],
@@ -132,18 +133,24 @@ def _any_cluster(namespace: str, name: str) -> dict[str, Any]:
 async def _last_line(session: Session, reader: str) -> str:
     """The pod's last log line. Empty if its program did not start."""
     try:
-        lines = [line async for line in session.kube.logs(PODS.at(session.namespace, reader), LogOptions())]
+        lines = [line async for line in session.kube.logs(PODS.at(session.namespace, reader), LogOptions(READER))]
     except KubernetesError:
         return ""
     return next((line for line in reversed(lines) if line.strip()), "")
 
 
+def _exit_code(pod: Pod) -> int | None:
+    """The program's exit code, or None before its end. An injected sidecar can keep the pod itself running."""
+    status = pod.container(READER)
+    return status.state.terminated.exit_code if status and status.state.terminated else None
+
+
 async def _ended(session: Session, reader: str) -> Pod:
-    """Wait for the pod to finish. Raises PgherdError if it cannot start or times out."""
+    """Wait for the program to finish. Raises PgherdError if it cannot start or times out."""
     deadline = asyncio.get_running_loop().time() + ENDS_WITHIN
     while asyncio.get_running_loop().time() < deadline:
         pod = await session.kube.get(PODS.at(session.namespace, reader))
-        if pod.status.phase in ("Succeeded", "Failed"):
+        if _exit_code(pod) is not None or pod.status.phase == "Failed":
             return pod
         if found := "; ".join(troubles(pod)):
             raise PgherdError(f"the pod that reads the archive does not start: {found}")
