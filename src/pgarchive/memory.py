@@ -13,7 +13,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from pgarchive.errors import NoMemory
@@ -60,11 +60,33 @@ class Usage:
         )
 
 
+def kernel_file(path: str) -> str:
+    """Return the content, or '' if it is unreadable. Python's file objects would triple the cost of small reads."""
+    try:
+        file = os.open(path, os.O_RDONLY)
+        try:
+            return os.read(file, 8192).decode(errors="replace").strip()
+        finally:
+            os.close(file)
+    except OSError:
+        return ""
+
+
+def own_group(mount: Path = Path("/sys/fs/cgroup"), membership: str = "/proc/self/cgroup") -> Path:
+    """Return the directory with the files of this container's cgroup.
+
+    That is the mount itself, except in a privileged container with version 2, which sees the tree of the whole node.
+    """
+    is_whole_tree = (mount / "cgroup.controllers").exists() and not (mount / "cgroup.type").exists()
+    own = re.search(r"^0::/(.*)", kernel_file(membership), re.MULTILINE) if is_whole_tree else None
+    return mount / own[1] if own else mount
+
+
 @dataclass(frozen=True)
 class Memory:
     """The memory of a cgroup, of version 1 or 2. ``root`` is None for a process that has none of its own."""
 
-    root: Path | None = Path("/sys/fs/cgroup")
+    root: Path | None = field(default_factory=own_group)
 
     def limit(self) -> int:
         text = self._read("memory.max") or self._read("memory/memory.limit_in_bytes")
@@ -85,18 +107,6 @@ class Memory:
 
 
 CONTAINER = Memory()
-
-
-def kernel_file(path: str) -> str:
-    """Return the content, or '' if it is unreadable. Python's file objects would triple the cost of small reads."""
-    try:
-        file = os.open(path, os.O_RDONLY)
-        try:
-            return os.read(file, 8192).decode(errors="replace").strip()
-        finally:
-            os.close(file)
-    except OSError:
-        return ""
 
 
 class Turns:

@@ -16,7 +16,7 @@ from archive.databases import place, source
 from google_storage import Storage
 from pgarchive import full, restore
 from pgarchive.errors import NoMemory, Unavailable
-from pgarchive.memory import MEBIBYTE, Budget, Memory, Turns
+from pgarchive.memory import MEBIBYTE, Budget, Memory, Turns, own_group
 from pgarchive.names import BACKUP_DIRECTORY
 
 
@@ -26,6 +26,16 @@ def container(folder: Path, used: int, limit: int = 256) -> Memory:
     (folder / "new").write_text(f"anon {(used - 50) * MEBIBYTE}\nfile {limit * MEBIBYTE}\nshmem {50 * MEBIBYTE}\n")
     (folder / "new").rename(folder / "memory.stat")
     return Memory(folder)
+
+
+def test_a_privileged_container_finds_its_cgroup_in_the_tree_of_the_node(tmp_path: Path) -> None:
+    (tmp_path / "membership").write_text("0::/kubepods/pod/container\n")
+    membership = str(tmp_path / "membership")
+    assert own_group(tmp_path, membership) == tmp_path, "version 1"
+    (tmp_path / "cgroup.controllers").touch()
+    assert own_group(tmp_path, membership) == tmp_path / "kubepods/pod/container"
+    (tmp_path / "cgroup.type").touch()
+    assert own_group(tmp_path, membership) == tmp_path, "a cgroup namespace"
 
 
 def test_transfers_take_turns_until_memory_is_ample(tmp_path: Path) -> None:

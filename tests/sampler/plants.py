@@ -40,6 +40,11 @@ ENDLESS_ARRAY = "SELECT array_agg(text) FROM (SELECT repeat('x', 10000 + generat
 CGROUPS = Path("/sys/fs/cgroup")
 
 
+def is_unified() -> bool:
+    """True if the machine has cgroups of version 2."""
+    return (CGROUPS / "cgroup.controllers").exists()
+
+
 def plants(kind: Kind) -> Callable[[Plant], Plant]:
     def register(plant: Plant) -> Plant:
         PLANTS[plant.__name__] = kind, plant
@@ -54,27 +59,34 @@ def paced(shop: Shop, application: str, script: str, per_second: int = 30) -> No
 
 
 def control_group(shop: Shop, controller: str) -> Path:
-    """Move the server into a new cgroup of version 1, which the sampler sees as its container's.
+    """Move the server into a new cgroup, which the sampler sees as its container's.
 
-    It lies below the cgroup of the tests, whose limits therefore still apply.
+    It lies below the cgroup of the tests, whose limits therefore still apply. With version 2 it lies beside that
+    cgroup, which cannot have both processes and children.
     """
     own = re.search(rf"[:,]{controller}(?:,\w+)*:/(.*)", Path("/proc/self/cgroup").read_text())
     group = CGROUPS / controller / (own[1] if own else "") / shop.folder.name
+    home = group.parent
     try:
+        if is_unified():
+            home = CGROUPS / Path("/proc/self/cgroup").read_text().strip().removeprefix("0::/")
+            group = (home if home == CGROUPS else home.parent) / shop.folder.name
+            (group.parent / "cgroup.subtree_control").write_text(f"+{controller.replace('blkio', 'io')}")
         group.mkdir()
     except OSError as error:
-        pytest.skip(f"needs the cgroup controller {controller} of version 1: {error.strerror}")
+        pytest.skip(f"needs the cgroup controller {controller}: {error.strerror}")
 
     def leave() -> bool:
         for pid in (group / "cgroup.procs").read_text().split():
-            move(int(pid), group.parent)
+            move(int(pid), home)
         return not (group / "cgroup.procs").read_text()
 
     shop.stack.callback(lambda: (wait(leave), group.rmdir()))
     for pid in (shop.postmaster, *children(shop.postmaster)):
         move(pid, group)
-    shop.group.root.mkdir(exist_ok=True)
-    (shop.group.root / controller).symlink_to(group)
+    link = shop.group.root if is_unified() else shop.group.root / controller
+    link.parent.mkdir(exist_ok=True)
+    link.symlink_to(group)
     return group
 
 
@@ -213,7 +225,7 @@ def cpu_limit(shop: Shop) -> Iterator[None]:
     group = control_group(shop, "cpu")
     paced(shop, "prices", COMPUTE, 80)
     yield
-    (group / "cpu.cfs_quota_us").write_text("4000")
+    (group / ("cpu.max" if is_unified() else "cpu.cfs_quota_us")).write_text("4000")
 
 
 @plants(Kind.BUSY_NODE)
@@ -241,8 +253,8 @@ def cold_cache(shop: Shop) -> Iterator[None]:
     device = os.fstat(file).st_dev
     os.close(file)
     # A network volume of modest speed.
-    limit = control_group(shop, "blkio") / "blkio.throttle.read_iops_device"
-    limit.write_text(f"{os.major(device)}:{os.minor(device)} 40")
+    limit = control_group(shop, "blkio") / ("io.max" if is_unified() else "blkio.throttle.read_iops_device")
+    limit.write_text(f"{os.major(device)}:{os.minor(device)} {'riops=' * is_unified()}40")
     paced(shop, "webshop", LOOKUP)
 
 
@@ -270,6 +282,7 @@ def killed_for_memory(shop: Shop) -> Iterator[None]:
 def limit_memory(shop: Shop) -> Path:
     """Let the kernel enforce a limit on the server."""
     group = control_group(shop, "memory")
-    (group / "memory.limit_in_bytes").write_text(str(2**28))
-    (group / "memory.swappiness").write_text("0")
+    limit, swap = ("max", "swap.max") if is_unified() else ("limit_in_bytes", "swappiness")
+    (group / f"memory.{limit}").write_text(str(2**28))
+    (group / f"memory.{swap}").write_text("0")
     return group

@@ -1,4 +1,4 @@
-"""The memory guard with real sessions. A limit that the kernel enforces needs root and cgroups version 1."""
+"""The memory guard with real sessions. A limit that the kernel enforces needs root."""
 
 from __future__ import annotations
 

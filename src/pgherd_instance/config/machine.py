@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from pgarchive.memory import own_group
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.paths import Paths
 
@@ -20,7 +21,6 @@ POD_PROCESS_MEMORY = 1024 * MEBIBYTE
 # This PAM module runs token_login.py.
 PAM_MODULE = "usr/lib/*/security/pam_exec.so"
 CGROUP_V1 = Path("/sys/fs/cgroup/memory/memory.limit_in_bytes")
-CGROUP_V2 = Path("/sys/fs/cgroup/memory.max")
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ def observe(environment: Environment, locales: Iterable[str]) -> Machine:
 def memory(environment: Environment) -> int:
     """Return the minimum of physical memory, cgroup limit and ``PGHERD_MEMORY_LIMIT``, in bytes (spec instance 1.7)."""
     physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    found = (environment.memory_limit, cgroup_limit(CGROUP_V1, CGROUP_V2))
+    found = (environment.memory_limit, cgroup_limit(CGROUP_V1, own_group() / "memory.max"))
     limits = [physical, *(limit for limit in found if limit)]
     if environment.paths.root is not None and environment.memory_limit is None:
         limits.append(POD_PROCESS_MEMORY)

@@ -8,9 +8,9 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any, NoReturn
 
+from pgarchive.memory import own_group
 from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup
@@ -32,7 +32,7 @@ FRAME_SECONDS = 10.0
 def main(_: Sequence[str]) -> NoReturn:
     """Run until the supervisor ends this process."""
     patroni, data, store = connection.patroni(), connection.data(), own_store()
-    group = ControlGroup(None if os.environ.get("PGHERD_POD_ROOT") else Path("/sys/fs/cgroup"))
+    group = ControlGroup(None if os.environ.get("PGHERD_POD_ROOT") else own_group())
     recorder = Recorder(data, connection.local(), group, History(store, time.time()))
     log = LogFile(data / patroni["postgresql"]["parameters"]["log_directory"], store.lasting / "log-position")
     forwarder = LogForwarder(log, sys.stdout.buffer if files.is_enabled("LOG_TO_STDOUT") else None)
