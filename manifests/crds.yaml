@@ -2572,10 +2572,32 @@ spec:
                   get the status `Invalid` and are not managed. An empty `teamId` is then an error, too.
               etcd_host:
                 type: string
-                description: '`host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the
-                  Spilo image, because pgherd''s image has no etcd client. Pods get `ETCD_HOST` instead of `DCS_ENABLE_KUBERNETES_API`,
-                  and `kubernetes_use_configmaps` is treated as false.'
+                description: '`host:port` of an etcd in which Patroni keeps its state instead of Kubernetes objects. Separate
+                  several hosts with commas. An existing cluster moves to or from etcd only while it has at most one member.'
                 default: ''
+              etcd_api_version:
+                type: integer
+                format: int32
+                enum:
+                - 0
+                - 2
+                - 3
+                description: Version of etcd's API, 2 or 3. With 0, an existing cluster keeps its version. A new one gets
+                  3, unless you give its pods `ETCD_*` variables. The two versions are separate stores.
+              etcd_key_prefix:
+                type: string
+                description: New clusters keep their keys below `PREFIX/NAMESPACE/UID/NAME`. Existing clusters keep their
+                  prefix.
+              etcd_ca_secret:
+                type: string
+                description: Secret in each cluster's namespace whose `ca.crt` verifies etcd's certificate. Turns on TLS.
+              etcd_client_certificate_secret:
+                type: string
+                description: Secret in each cluster's namespace with `tls.crt` and `tls.key`, which Patroni shows to etcd.
+                  Turns on TLS.
+              etcd_credentials_secret:
+                type: string
+                description: Secret in each cluster's namespace with the `username` and `password` for etcd.
               kubernetes_use_configmaps:
                 type: boolean
                 description: 'Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label;
@@ -3652,7 +3674,8 @@ spec:
                 properties:
                   enable_patroni_failsafe_mode:
                     type: boolean
-                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins.
+                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
+                      means on.
                 description: Defaults of Patroni.
             description: Settings of the operator.
           status:

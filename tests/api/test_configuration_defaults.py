@@ -53,6 +53,11 @@ def test_the_list_is_complete() -> None:
         "backup_proof_schedule",
         "enable_backup_proof",
         "enable_server_certificates",
+        "etcd_api_version",
+        "etcd_ca_secret",
+        "etcd_client_certificate_secret",
+        "etcd_credentials_secret",
+        "etcd_key_prefix",
         "kubernetes.enable_network_policies",
         "kubernetes.network_policy_clients",
         "kubernetes.network_policy_operators",
@@ -63,9 +68,9 @@ def test_the_list_is_complete() -> None:
         "logical_backup.logical_backup_format",
     }
     assert set(reference_options()) <= set(all_options())
-    assert len(all_options()) == 198
-    assert sum(option.defaults.configmap for option in all_options().values()) == 197
-    assert sum(option.defaults.crd for option in all_options().values()) == 197
+    assert len(all_options()) == 203
+    assert sum(option.defaults.configmap for option in all_options().values()) == 202
+    assert sum(option.defaults.crd for option in all_options().values()) == 202
 
 
 def test_option_states_match_the_zalando_operator() -> None:

@@ -164,10 +164,8 @@ def test_options_without_effect_are_reported_when_set() -> None:
     assert told["timeouts.pod_label_wait_timeout"].startswith("has no effect here: ")
 
 
-def test_etcd_is_reported_as_missing_while_the_image_has_no_client() -> None:
-    (told,) = unhandled_options(parse_operator_configuration({"configuration": {"etcd_host": "etcd:2379"}}))
-    assert told.path == "etcd_host"
-    assert told.problem.endswith("keep the Spilo image")
+def test_etcd_is_supported() -> None:
+    assert not unhandled_options(parse_operator_configuration({"configuration": {"etcd_host": "etcd:2379"}}))
 
 
 @pytest.mark.parametrize(

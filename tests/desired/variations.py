@@ -106,6 +106,13 @@ POD = {
     "pam": _options(pam_configuration="pam", pam_role_name="humans"),
     "super_username": _options(super_username="root_user", replication_username="repl"),
     "etcd_host": _options(etcd_host="etcd:2379"),
+    "etcd_version_2": _options(etcd_host="a:2379,b:2379", etcd_api_version=2, etcd_key_prefix="/databases"),
+    "etcd_secrets": _options(
+        etcd_host="a:2379, [fd00::1]:2379",
+        etcd_ca_secret="etcd-ca",
+        etcd_client_certificate_secret="etcd-client",
+        etcd_credentials_secret="etcd-login",
+    ),
     "kubernetes_use_configmaps": _options(kubernetes_use_configmaps=False),
     "env": _spec(
         env=[

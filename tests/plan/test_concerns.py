@@ -13,6 +13,7 @@ FOLLOWS = {
     "discovery": STARTS_PODS
     | {"marks", "takeover", "endpoints", "services", "disruption budgets", "network policy", "poolers"},
     "marks": STARTS_PODS,
+    "previous store": STARTS_PODS,
     "service account": STARTS_PODS | {"template check", "poolers", "logical backup", "backup proof"},
     "secrets": STARTS_PODS | {"logical backup", "backup proof"},
     "pooler secret": {"poolers"},

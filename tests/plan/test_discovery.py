@@ -13,7 +13,6 @@ from plan.worlds import LEADER, PREVIOUS, REPLICA, checked, effects, lines, make
 
 MOVES: list[tuple[dict[str, Any], str]] = [
     ({"kubernetes_use_configmaps": False}, "kubernetes_use_configmaps"),
-    ({"etcd_host": "etcd:2379"}, "etcd_host"),
     ({"cluster_labels": {"application": "other"}}, "kubernetes.cluster_labels"),
     ({"cluster_name_label": "cluster"}, "kubernetes.cluster_name_label"),
     ({"pod_role_label": "role"}, "kubernetes.pod_role_label"),
@@ -55,9 +54,3 @@ def test_the_blocked_change_is_forecast(options: dict[str, Any], option: str) ->
     found = consequence(context(resource, {}), context(resource, options))
     assert found.undergoes is Disruption.REFUSED
     assert [fault.partition(": ")[0] for fault in found.faults] == [f"configuration.{option}"]
-
-
-def test_another_address_may_be_the_same_etcd() -> None:
-    cluster = make_cluster([LEADER, REPLICA], options={"etcd_host": "two:2379"}, had={"etcd_host": "one:2379"})
-    made = plan_cluster(checked(cluster))
-    assert effects(made, "pods") == ["apply StatefulSet/acid-demo"]

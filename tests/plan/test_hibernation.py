@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from pgherd.facts.config_and_storage import ASLEEP as MARK
 from pgherd.plan.steps import Apply
-from pgherd.plan.volumes.last_leader import ASLEEP as MARK
 from plan.life import Life
 from plan.test_claims import claim
 from plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan

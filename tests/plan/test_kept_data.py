@@ -62,6 +62,6 @@ def test_a_first_creation_is_not_blocked() -> None:
     assert replicas(STARTING, **three(live=3, extra=claims(0))) == (None, False)
 
 
-def test_a_state_elsewhere_was_not_deleted() -> None:
+def test_a_new_cluster_has_no_state_in_etcd_either() -> None:
     around = three(without="everything", extra=claims(0), options={"etcd_host": "etcd:2379"})
-    assert replicas(**around) == (3, False)
+    assert replicas(**around) == (1, True)

@@ -8,10 +8,11 @@ import pytest
 
 from desired.contexts import configuration
 from golden.files import PASSWORD
+from pgherd.facts.config_and_storage import ASLEEP
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
 from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.last_leader import ASLEEP, LED, POSTPONED
+from pgherd.plan.volumes.last_leader import LED, POSTPONED
 from pgherd.planning.passes import plan_tear_down
 from plan.test_claims import claim
 from plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan

@@ -23,10 +23,23 @@ configuration:
   # Only accept clusters named `<teamId>-<something>`, at most 58 characters and a DNS label; others
   # get the status `Invalid` and are not managed. An empty `teamId` is then an error, too.
   enable_team_id_clustername_prefix: false
-  # `host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the Spilo
-  # image, because pgherd's image has no etcd client. Pods get `ETCD_HOST` instead of
-  # `DCS_ENABLE_KUBERNETES_API`, and `kubernetes_use_configmaps` is treated as false.
+  # `host:port` of an etcd in which Patroni keeps its state instead of Kubernetes objects. Separate
+  # several hosts with commas. An existing cluster moves to or from etcd only while it has at most one
+  # member.
   etcd_host: "example"
+  # Version of etcd's API, 2 or 3. With 0, an existing cluster keeps its version. A new one gets 3,
+  # unless you give its pods `ETCD_*` variables. The two versions are separate stores.
+  etcd_api_version: 0
+  # New clusters keep their keys below `PREFIX/NAMESPACE/UID/NAME`. Existing clusters keep their
+  # prefix.
+  etcd_key_prefix: "/pgherd"
+  # Secret in each cluster's namespace whose `ca.crt` verifies etcd's certificate. Turns on TLS.
+  etcd_ca_secret: "example"
+  # Secret in each cluster's namespace with `tls.crt` and `tls.key`, which Patroni shows to etcd.
+  # Turns on TLS.
+  etcd_client_certificate_secret: "example"
+  # Secret in each cluster's namespace with the `username` and `password` for etcd.
+  etcd_credentials_secret: "example"
   # Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false
   # in Endpoints, with a master service without selector. Scale clusters to one pod before a change:
   # clusters with several pods are left as they are, because their members would lose contact with
@@ -563,5 +576,6 @@ configuration:
     connection_pooler_default_memory_limit: "100Mi"
   # Defaults of Patroni.
   patroni:
-    # Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins.
+    # Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
+    # means on.
     enable_patroni_failsafe_mode: false

@@ -23,6 +23,7 @@ from pgherd.client.manifests.offline import offline_context, unseen
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, defaults, of_cluster, of_file
 from pgherd.desired.context import Context
+from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
@@ -118,7 +119,7 @@ def _reader(session: Session, old: Settings) -> Contexts:
         backup = bool(manifest.spec.enable_logical_backup)
         named_objects = await named.read(manifest.metadata.namespace or "default", config, backup=backup)
         observed = await _seen(session, manifest)
-        return replace(
+        built = replace(
             offline_context(manifest, config, named_objects.infrastructure_roles),
             pod_version=observed.pod_version,
             statefulset_exists=bool(manifest.state),
@@ -128,16 +129,17 @@ def _reader(session: Session, old: Settings) -> Contexts:
             pod_secret_keys=named_objects.pod_secret_keys,
             backup_secret_keys=named_objects.backup_secret_keys,
         )
+        return built if observed.store is None else replace(built, store_choice=store_choice(observed, built))
 
     return context
 
 
 async def _seen(session: Session, manifest: Postgresql) -> Observed:
-    """Read the StatefulSet and master Service, which show the pods' version and which operator created them.
+    """Read the objects that show the pods' version, their store and which operator created them.
 
     Missing or forbidden objects are omitted.
     """
-    from pgherd.kube.resources import SERVICES, STATEFUL_SETS
+    from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS
 
     key = Key(manifest.metadata.namespace or "default", manifest.metadata.name)
     children: dict[str, dict[str, View]] = {}
@@ -147,6 +149,9 @@ async def _seen(session: Session, manifest: Postgresql) -> Observed:
     with contextlib.suppress(Forbidden):
         if (service := await session.kube.find(SERVICES.at(*key))) is not None:
             children["Service"] = {key.name: service}
+    with contextlib.suppress(Forbidden):
+        if (state := await session.kube.find(CONFIG_MAPS.at(key.namespace, f"{key.name}-config"))) is not None:
+            children["ConfigMap"] = {state.metadata.name: state}
     return Observed(key, None, manifest, children)
 
 

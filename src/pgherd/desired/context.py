@@ -7,16 +7,19 @@ that.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import TypeVar
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
+from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.teams import Teams
 from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
@@ -112,6 +115,8 @@ class Context:
         ``spec.extensions`` are mounted as image volumes, instead of being copied by init containers.
     ``stream_names``
         application id → name of the live FabricEventStream, which keeps its name.
+    ``store_choice``
+        the store in view of the one that the cluster has; None if nothing was observed.
     """
 
     postgresql: Postgresql
@@ -146,6 +151,7 @@ class Context:
     rollback_version: str = ""
     image_volumes: bool = False
     template_check: TemplateCheck = NO_CHECK
+    store_choice: StoreChoice | None = None
 
     @property
     def name(self) -> str:
@@ -177,9 +183,27 @@ class Context:
         return self.postgresql.metadata.annotations or {}
 
     @property
-    def uses_configmaps(self) -> bool:
-        """Patroni keeps its state in ConfigMaps; otherwise in Endpoints. etcd counts as Endpoints mode."""
-        return not self.config.etcd_host and self.config.kubernetes_use_configmaps is not False
+    def configured_store(self) -> Store:
+        """The store that this cluster would get if it were new."""
+        shared = (names for names in (self.pod_secret_keys, self.pod_configmap) if isinstance(names, Iterable))
+        own = (str(variable.get("name")) for variable in self.postgresql.spec.env or ())
+        return configured_store(self.config, self.uid, chain(own, *shared))
+
+    @property
+    def store(self) -> Store:
+        """Where the members keep Patroni's state."""
+        return self.store_choice.store if self.store_choice is not None else self.configured_store
+
+    @property
+    def is_moving(self) -> bool:
+        """True until member 0 leads in the cluster's new store."""
+        return self.store_choice is not None and self.store_choice.moving
+
+    @property
+    def pods_write_endpoints(self) -> bool:
+        """True if the primary writes its address into the Endpoints, so that its Service needs no selector."""
+        is_spilo_on_etcd = self.store_choice is not None and self.store_choice.pods_write_endpoints
+        return is_spilo_on_etcd or self.store.kind is StoreKind.ENDPOINTS
 
     @property
     def is_standby(self) -> bool:

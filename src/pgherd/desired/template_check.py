@@ -22,6 +22,7 @@ from pgherd.desired.pods.environment import Environment, appended, escaped, user
 from pgherd.desired.pods.extensions import extension_containers, extension_volumes, extensions_value
 from pgherd.desired.pods.postgres_environment import DATA_PATH, postgres_environment
 from pgherd.desired.pods.security import container_security, pod_security
+from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
 from pgherd.facts.needs import Needs
@@ -45,8 +46,8 @@ if [ ! -d "$installed" ]; then
 fi
 for major; do [ -x "$installed/$major/bin/postgres" ] || end 1 "the image has no PostgreSQL $major"; done
 python=$root/opt/pgherd/bin/python
-if [ -n "$ETCD_HOST" ] && [ -z "$DCS_ENABLE_KUBERNETES_API" ] && [ -x "$python" ]; then
-  "$python" -c 'import patroni.dcs.etcd' || end 1 "the image has no client for etcd; remove the option etcd_host"
+if [ -n "$ETCD_HOST$ETCD_HOSTS$ETCD3_HOSTS" ] && [ -z "$DCS_ENABLE_KUBERNETES_API" ] && [ -x "$python" ]; then
+  "$python" -c 'import patroni.dcs.etcd' || end 1 "the image has no client for etcd; use a newer image"
 fi
 if command -v check-extensions >/dev/null; then
   check-extensions "$@" || exit
@@ -122,7 +123,8 @@ def _member_variables(ctx: Context) -> Environment:
     return [
         entry
         for entry in postgres_environment(ctx)
-        if not entry["name"].startswith(_NOT_PASSED) and entry.get("valueFrom", {}).keys() <= {"fieldRef"}
+        if not entry["name"].startswith((*_NOT_PASSED, *FILE_VARIABLES))
+        and entry.get("valueFrom", {}).keys() <= {"fieldRef"}
     ]
 
 

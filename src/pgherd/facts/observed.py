@@ -28,6 +28,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster, SourceServer
+from pgherd.facts.store import ANNOTATION, COPY_OF, IN_CONFIG_MAPS, IN_ENDPOINTS, Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.unknown import Unknown
@@ -108,6 +109,35 @@ class Observed:
     def lock_holder(self) -> str:
         """The member that Patroni's leader lock names; empty if there is none."""
         return next((lock.metadata.annotations["leader"] for lock in self.held_locks.values()), "")
+
+    @property
+    def store(self) -> Store | None:
+        """The store that the cluster has; None for a new cluster."""
+        if self.statefulset is not None:
+            return self.statefulset.store
+        has_volumes = any(not claim.metadata.deleting for claim in self.claims.values())
+        pods = (pod for pod in self.pods if has_volumes or not pod.metadata.deleting)
+        if store := next(filter(None, (self.store_of(pod.metadata.name) for pod in pods)), None):
+            return store
+        if not has_volumes:
+            return None
+        service = self.child("Service", self.key.name)
+        if service is not None and (store := recorded_store(service.metadata.annotations.get(ANNOTATION, ""))):
+            return store
+        states = () if self.has_copies else (IN_CONFIG_MAPS, IN_ENDPOINTS)
+        return next((store for store in states if self.child(store.objects, f"{self.key.name}-config")), None)
+
+    def store_of(self, member: str) -> Store | None:
+        """The store that a member's pod was created with. During a move, it differs from :attr:`store`."""
+        pod = self.child("Pod", member)
+        containers = pod.spec.containers if isinstance(pod, Pod) else ()
+        return next((container.store for container in containers if container.name == "postgres"), None)
+
+    @property
+    def has_copies(self) -> bool:
+        """True if the members copy their state from etcd to ConfigMaps."""
+        copy = self.child("ConfigMap", f"{self.key.name}-config")
+        return copy is not None and COPY_OF in copy.metadata.annotations
 
     def unread_because(self, kind: str, namespace: str, name: str) -> str:
         """Return the reason why this object could not be read, or an empty string."""

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import msgspec
 from msgspec.structs import force_setattr
 
+from pgherd.facts.store import Store, store_in
 from pgherd.facts.view import EMPTY, Condition, Part, View
 
 
@@ -65,7 +66,7 @@ _KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration", "PGHERD
 
 
 class Container(Part, frozen=True, kw_only=True):
-    """A container as specified, which may differ from the running one. Of ``env`` only :data:`_KEPT` is kept."""
+    """A container as specified, which may differ from the running one. ``env`` is reduced to the fields after it."""
 
     name: str = ""
     image: str = ""
@@ -74,13 +75,15 @@ class Container(Part, frozen=True, kw_only=True):
     version: str = ""
     configuration: str = ""
     extensions: str = ""
+    store: Store | None = None
 
     def __post_init__(self) -> None:
         env = bytes(self.env)
         if any(b'"%s"' % name.encode() in env for name in _KEPT):
-            for variable in msgspec.json.decode(env):
-                if kept := _KEPT.get(variable.get("name", "")):
-                    force_setattr(self, kept, variable.get("value", ""))
+            variables = {variable.get("name", ""): variable.get("value", "") for variable in msgspec.json.decode(env)}
+            for name in _KEPT.keys() & variables.keys():
+                force_setattr(self, _KEPT[name], variables[name])
+            force_setattr(self, "store", store_in(variables))
         force_setattr(self, "env", EMPTY)
 
 

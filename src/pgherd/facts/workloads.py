@@ -5,7 +5,8 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import force_setattr
 
-from pgherd.facts.view import EMPTY, Condition, Part, View
+from pgherd.facts.store import Store, store_in
+from pgherd.facts.view import EMPTY, Condition, Part, View, fields
 
 
 class Selector(Part, frozen=True, kw_only=True):
@@ -46,6 +47,13 @@ class StatefulSet(View, frozen=True, kw_only=True):
 
     spec: StatefulSetSpec = StatefulSetSpec()
     status: StatefulSetStatus = StatefulSetStatus()
+
+    @property
+    def store(self) -> Store | None:
+        """The store that new pods get."""
+        containers = (fields(self.spec.template).get("spec") or {}).get("containers") or ()
+        variables = (entry for one in containers if one.get("name") == "postgres" for entry in one.get("env") or ())
+        return store_in({entry["name"]: entry.get("value", "") for entry in variables})
 
 
 class DeploymentSpec(Part, frozen=True, kw_only=True):

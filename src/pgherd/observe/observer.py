@@ -18,7 +18,9 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.known_names import known_names
 from pgherd.desired.pods.references import Reference, pod_references
+from pgherd.desired.pods.store import store_references
 from pgherd.desired.server_certificate import server_tls
+from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
 from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.extensions import have_image_volumes
@@ -118,7 +120,7 @@ class Observer:
         )
         desired = observed.statefulset.spec.replicas if observed.statefulset is not None else len(found) + 1
         doubt = len(found) < desired or not all(instance.is_healthy for instance in found)
-        return replace(
+        observed = replace(
             observed,
             patroni=patroni,
             gates=gates,
@@ -129,6 +131,16 @@ class Observer:
                 for kind in ("ServiceAccount", "RoleBinding")
             },
         )
+        return await self._with_store_secrets(observed, config)
+
+    async def _with_store_secrets(self, observed: Observed, config: OperatorConfiguration) -> Observed:
+        """Look for the Secrets of the store that the pods get. A cluster that keeps its store needs no others."""
+        manifest, named, resource = observed.manifest, observed.named, observed.resource
+        if not isinstance(manifest, Postgresql) or resource is None or resource.metadata.deleting or named.missing:
+            return observed
+        store = store_choice(observed, Context(postgresql=manifest, config=config)).store
+        missing = await self.named.missing(observed.key, store_references(store))
+        return replace(observed, named=replace(named, missing=missing))
 
     def _source(self, context: Context, patroni: PatroniCluster | Unknown) -> SourceCluster:
         source = source_cluster(self.caches, context.postgresql, context.config, patroni)

@@ -14,6 +14,7 @@ from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts.observed import Observed
+from pgherd.facts.store import MOVING
 from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
@@ -44,6 +45,9 @@ class Cluster:
         manifest = with_record(self.observed, self.context, with_digest(desired_statefulset(self.context)))
         manifest = with_contested(self.context, with_declared(self.observed, self.context, manifest))
         manifest = with_no_data(self.observed, self.context, manifest)
+        if self.context.is_moving:
+            annotations = {**manifest["metadata"].get("annotations", {}), MOVING: "true"}
+            manifest = {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
         current = self.observed.statefulset
         if current is None:
             return manifest

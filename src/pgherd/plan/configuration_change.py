@@ -7,7 +7,7 @@ such as blocked steps and manual edits.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any
 
@@ -16,6 +16,8 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
+from pgherd.desired.replicas import replica_count
+from pgherd.desired.store import SEVERAL_MEMBERS, Situation, choose_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import path_of
 from pgherd.plan.comparison.amounts import with_amounts_of
@@ -62,6 +64,18 @@ class Consequence:
 
 def consequence(before: Context, after: Context) -> Consequence:
     """Compare two contexts of one manifest. A cluster that could not be built before counts as new."""
+    if after.store_choice is None:
+        obstacle = SEVERAL_MEMBERS if max(replica_count(before), replica_count(after)) > 1 else ""
+        choice = choose_store(after.config, after.configured_store, Situation(before.store, obstacle))
+        after = replace(after, store_choice=choice)
+    found = _consequence(before, after)
+    refusal = after.store_choice.refusal if after.store_choice is not None else None
+    if refusal is None or (before.store_choice is not None and before.store_choice.refusal == refusal):
+        return found
+    return replace(found, undergoes=Disruption.REFUSED, faults=(*found.faults, str(refusal)))
+
+
+def _consequence(before: Context, after: Context) -> Consequence:
     try:
         new = _children(after)
     except ManifestError as error:

@@ -14,9 +14,11 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
 from pgherd.desired.names import backup_job_names
+from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
 from pgherd.facts.event_streams import FabricEventStream
+from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
@@ -26,7 +28,6 @@ from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
 from pgherd.plan.comparison.managed_keys import recorded
-from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.comparison.template_check import with_template_check
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
@@ -66,6 +67,7 @@ def build_context(
         has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
+    bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_template_check(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)

@@ -47,6 +47,7 @@ from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
+from pgherd.plan.members.store_move import plan_previous_store
 from pgherd.plan.members.template_check import plan_template_check
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
@@ -115,6 +116,8 @@ CONCERNS = (
     Concern("template check", plan_template_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
+    previous_store := Concern("previous store", plan_previous_store),
+    # - previous store: the StatefulSet loses the mark that asks for this cleanup.
     # - discovery: members with different settings cannot find each other.
     # - marks, dropped annotations: both are computed from the live StatefulSet, which is overwritten here.
     # - account, Secrets, Endpoints: a pod needs its account and Secrets to start, and Patroni needs the Endpoints to
@@ -123,7 +126,7 @@ CONCERNS = (
     pods := Concern(
         "pods",
         lambda this: this.pods,
-        needs=(discovery, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints),
+        needs=(discovery, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints, previous_store),
     ),
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),

@@ -20,11 +20,6 @@ Secret/acid-demo-pooler-u:
       '
 Deployment/acid-demo-pooler:
   spec:
-    strategy:
-      type: RollingUpdate
-      rollingUpdate:
-        maxSurge: 0
-        maxUnavailable: 1
     replicas: 4
     template:
       spec:
@@ -66,11 +61,6 @@ Secret/acid-demo-pooler-repl-u:
       '
 Deployment/acid-demo-pooler-repl:
   spec:
-    strategy:
-      type: RollingUpdate
-      rollingUpdate:
-        maxSurge: 0
-        maxUnavailable: 1
     replicas: 4
     template:
       spec:

@@ -13,11 +13,6 @@ StatefulSet/acid-demo:
               topologyKey: kubernetes.io/hostname
 Deployment/acid-demo-pooler:
   spec:
-    strategy:
-      type: RollingUpdate
-      rollingUpdate:
-        maxSurge: 0
-        maxUnavailable: 1
     template:
       spec:
         affinity:
@@ -31,11 +26,6 @@ Deployment/acid-demo-pooler:
               topologyKey: kubernetes.io/hostname
 Deployment/acid-demo-pooler-repl:
   spec:
-    strategy:
-      type: RollingUpdate
-      rollingUpdate:
-        maxSurge: 0
-        maxUnavailable: 1
     template:
       spec:
         affinity:

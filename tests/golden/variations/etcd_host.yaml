@@ -1,17 +1,7 @@
-Endpoints/acid-demo:
-  apiVersion: v1
-  kind: Endpoints
-  metadata:
-    name: acid-demo
-    namespace: pg-demo
-    labels:
-      application: spilo
-      cluster-name: acid-demo
-      team: acid
-      spilo-role: master
 Service/acid-demo:
-  spec:
-    selector: (gone)
+  metadata:
+    annotations:
+      pgherd.io/store: '{"kind":"etcd","hosts":["etcd:2379"],"apiVersion":3,"prefix":"/pgherd","identity":"7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11"}'
 StatefulSet/acid-demo:
   spec:
     template:
@@ -19,9 +9,16 @@ StatefulSet/acid-demo:
         containers:
           postgres:
             env:
-              ETCD_HOST:
-                name: ETCD_HOST
+              ETCD3_HOSTS:
+                name: ETCD3_HOSTS
                 value: etcd:2379
+              PGHERD_STORE:
+                name: PGHERD_STORE
+                value: '{"kind":"etcd","hosts":["etcd:2379"],"apiVersion":3,"prefix":"/pgherd","identity":"7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11"}'
               DCS_ENABLE_KUBERNETES_API: (gone)
-              KUBERNETES_BOOTSTRAP_LABELS: (gone)
               KUBERNETES_USE_CONFIGMAPS: (gone)
+              SPILO_CONFIGURATION:
+                value:
+                  namespace: /pgherd/$(POD_NAMESPACE)/7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
+dcs:
+  failsafe_mode: true

@@ -1,4 +1,4 @@
-"""Checks for options that parse but would break clusters: name templates, labels and the toleration.
+"""Checks for options that parse but would break clusters: name templates, labels, the toleration and etcd.
 
 Validation of a file fails on such an option. A running operator keeps its last valid configuration. A starting operator
 reports the option and continues, because existing clusters may not depend on it.
@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from pgherd.api.configuration.etcd import etcd_faults
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import value_of
 from pgherd.api.labels import VALUE_FIX, is_label_key, is_label_value
@@ -52,7 +53,7 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 
 def unusable_options(config: OperatorConfiguration) -> list[Fault]:
     """Return all such errors, with paths relative to ``configuration``."""
-    return [*_templates(config), *_labels(config), *_toleration(config.kubernetes.toleration)]
+    return [*_templates(config), *_labels(config), *_toleration(config.kubernetes.toleration), *etcd_faults(config)]
 
 
 def _templates(config: OperatorConfiguration) -> Iterator[Fault]:

@@ -43,7 +43,7 @@ class PatroniDefaults(OptionSection):
     """Section ``patroni``."""
 
     enable_patroni_failsafe_mode: bool = option(False)
-    """Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins."""
+    """Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset means on."""
 
 
 class MajorVersionUpgrade(OptionSection):

@@ -16,6 +16,7 @@ from pydantic import BaseModel, SecretStr
 from pgherd.api.configuration.checks import unusable_options
 from pgherd.api.configuration.configmap import ROLE_KEYS, decode_map, keys, parse_configmap
 from pgherd.api.configuration.crd_form import KIND, default_configuration, is_empty, parse_operator_configuration
+from pgherd.api.configuration.etcd import etcd_warnings
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import Option, all_options, value_of
@@ -233,7 +234,7 @@ def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = N
             fix = "keep it while the Zalando operator may return, else remove it"
             out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", fix))
         out += _significant_spaces(path, value_of(config, path))
-    out += [*unhandled_options(config), *unusable_options(config)]
+    out += [*unhandled_options(config), *unusable_options(config), *etcd_warnings(config)]
     out += [Fault(key, "was removed and has no effect", "remove it") for key in content or () if key in REMOVED_OPTIONS]
     for index, text in enumerate(config.maintenance_windows):
         try:

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
+from pgherd.api.base import Schema
 from pgherd.api.configuration.option import SAME, OptionSection, State, duration, option
 from pgherd.api.duration import Duration
+from pgherd.api.faults import problem
 from pgherd.api.manifest.embedded import FreeContainer
 from pgherd.api.types import CronText, Int32, StringMap, UInt32, WindowItem
 from pgherd.api.windows import WindowOperation
+
+
+def _etcd_api_version(version: int) -> int:
+    if version not in (0, 2, 3):
+        raise problem("is not a version of etcd's API", "write 2 or 3")
+    return version
 
 
 class General(OptionSection):
@@ -43,10 +51,21 @@ class General(OptionSection):
     `Invalid` and are not managed. An empty `teamId` is then an error, too.
     """
     etcd_host: str = option("", schema_default=SAME)
-    """`host:port` of an etcd that Patroni uses as its DCS instead of Kubernetes. This requires the Spilo image, because
-    pgherd's image has no etcd client. Pods get `ETCD_HOST` instead of `DCS_ENABLE_KUBERNETES_API`, and
-    `kubernetes_use_configmaps` is treated as false.
+    """`host:port` of an etcd in which Patroni keeps its state instead of Kubernetes objects. Separate several hosts
+    with commas. An existing cluster moves to or from etcd only while it has at most one member.
     """
+    etcd_api_version: Annotated[Int32, AfterValidator(_etcd_api_version), Schema({"enum": [0, 2, 3]})] = option(0)
+    """Version of etcd's API, 2 or 3. With 0, an existing cluster keeps its version. A new one gets 3, unless you give
+    its pods `ETCD_*` variables. The two versions are separate stores.
+    """
+    etcd_key_prefix: str = option("/pgherd", fallback=True)
+    """New clusters keep their keys below `PREFIX/NAMESPACE/UID/NAME`. Existing clusters keep their prefix."""
+    etcd_ca_secret: str = option("")
+    """Secret in each cluster's namespace whose `ca.crt` verifies etcd's certificate. Turns on TLS."""
+    etcd_client_certificate_secret: str = option("")
+    """Secret in each cluster's namespace with `tls.crt` and `tls.key`, which Patroni shows to etcd. Turns on TLS."""
+    etcd_credentials_secret: str = option("")
+    """Secret in each cluster's namespace with the `username` and `password` for etcd."""
     kubernetes_use_configmaps: bool = option(True, schema_default=SAME)
     """Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false in Endpoints,
     with a master service without selector. Scale clusters to one pod before a change: clusters with several pods are

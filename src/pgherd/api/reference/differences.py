@@ -105,6 +105,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"configuration\.etcd_(api_version|key_prefix|(ca|client_certificate|credentials)_secret)",
+        "not available: only through the pods' variables",
+        "available",
+        "current etcd has no API version 2, and a shared etcd needs TLS and a login",
+        {},
+    ),
+    Difference(
         r"spec\.connectionPooler\.sidecar",
         "not available: PgBouncer always has pods of its own",
         "available, off by default",

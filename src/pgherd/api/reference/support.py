@@ -48,13 +48,6 @@ GAPS: tuple[Gap, ...] = (
         ("aws_or_gcp.log_s3_bucket",),
         partly=True,
     ),
-    Gap(
-        "etcd as Patroni's DCS",
-        "pods get the variable, but pgherd's own image has no etcd client and does not start; keep the Spilo image",
-        (),
-        ("etcd_host",),
-        partly=True,
-    ),
 )
 
 _NO_WAITS = "pgherd does not block on waits: it reconciles again when something changes"

@@ -13,6 +13,7 @@ from pgherd.api.configuration.checks import unusable_options
 from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices, unhandled_options
 from pgherd.api.configuration.configmap import keys
 from pgherd.api.configuration.crd_form import default_configuration
+from pgherd.api.configuration.etcd import etcd_notes
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgres_team import parse_postgres_team
@@ -37,7 +38,7 @@ class Findings:
 
     * ``faults``: errors that make it unusable
     * ``remarks``: warnings; it works, but not quite as written
-    * ``notes``: requested features that this version does not support, worded like the condition
+    * ``notes``: requested features that this version does not support, and what only the running clusters show
     * ``skipped``: parts that are not created, although the cluster is
     """
 
@@ -111,6 +112,7 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         notes, faults = unhandled_options(settings), unusable_options(settings)
         remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in (*notes, *faults)]
         remarks += _unknown_options(content) if kind == CONFIG_MAP else []
+        notes += etcd_notes(settings)
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
         return Findings(next(placed), tuple(remarks), next(placed))
     return Findings()

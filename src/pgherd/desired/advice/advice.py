@@ -28,6 +28,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     pods.volumes,
     pods.containers,
     pods.placement,
+    pods.store,
     backups.variables,
     pods.pod_security,
     manifest.sources,

@@ -10,6 +10,7 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import refused_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.server_parameters import amount
+from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.affinity import readiness_labels_dropped
 from pgherd.desired.pods.pod_security_standard import violations
 from pgherd.desired.pods.resources import postgres_resources
@@ -34,6 +35,7 @@ OPERATOR_VARIABLES = frozenset(
         "KUBERNETES_SCOPE_LABEL",
         "KUBERNETES_USE_CONFIGMAPS",
         "PAM_OAUTH2",
+        "PGHERD_STORE",
         "PGPASSWORD_STANDBY",
         "PGPASSWORD_SUPERUSER",
         "PGROOT",
@@ -120,6 +122,14 @@ def placement(ctx: Context) -> Iterator[Notice]:
         if not constraint.get("labelSelector"):
             path, problem = f"spec.topologySpreadConstraints[{index}]", "has no labelSelector and so matches no pod"
             yield Notice("SpreadWithoutSelector", Fault(path, problem, "add a labelSelector"))
+
+
+def store(ctx: Context) -> Iterator[Notice]:
+    if ctx.store_choice is not None and ctx.store_choice.refusal is not None:
+        yield Notice("StoreKept", ctx.store_choice.refusal)
+    if ctx.store.is_etcd and not failsafe_mode(ctx):
+        problem = "is off, so the primary stops accepting writes while etcd is unreachable"
+        yield Notice("FailsafeOff", Fault("spec.patroni.failsafe_mode", problem, "set it to true"))
 
 
 OPTIONS = "configuration.kubernetes"

@@ -15,12 +15,12 @@ from pgherd.desired.owners import child_metadata
 
 
 def desired_master_endpoints(ctx: Context) -> Manifest | None:
-    """Return the object in which Patroni keeps the leader; ``None`` in ConfigMaps mode.
+    """Return the object in which Patroni keeps the leader; ``None`` if the Service selects by label.
 
     It is created before the master service. A missing one of a running cluster comes back empty; Patroni fills it
     within one loop.
     """
-    if ctx.uses_configmaps:
+    if not ctx.pods_write_endpoints:
         return None
     return {
         "apiVersion": "v1",
@@ -41,7 +41,7 @@ def desired_adopted(ctx: Context) -> tuple[Manifest, ...]:
     Kubernetes creates for the replica service. Without owner references and inherited annotations their metadata is
     empty: what an earlier configuration put there has to go.
     """
-    if ctx.uses_configmaps:
+    if not ctx.pods_write_endpoints:
         kind, names = "ConfigMap", [f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES]
     else:
         kind, names = "Endpoints", [f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES if suffix != "leader"]

@@ -16,6 +16,7 @@ from pgherd.desired.names import ServiceRole, expand, service_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.security import taken_over_mark
 from pgherd.facts.reads import READS, SERVING
+from pgherd.facts.store import ANNOTATION as STORE
 
 
 def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
@@ -28,6 +29,7 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
     annotations = service_annotations(ctx, role, exposed)
     if role is ServiceRole.MASTER:
         annotations = {**annotations, **taken_over_mark(ctx)}
+        annotations |= {STORE: ctx.store.record} if ctx.store.is_etcd else {}
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -42,7 +44,7 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
 
 
 def _selector(ctx: Context, role: ServiceRole) -> dict[str, str] | None:
-    if role is ServiceRole.MASTER and not ctx.uses_configmaps:
+    if role is ServiceRole.MASTER and ctx.pods_write_endpoints:
         return None
     if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
         return {**base_labels(ctx), READS: SERVING}

@@ -11,6 +11,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import present
 
@@ -59,6 +60,7 @@ def spilo_configuration(ctx: Context) -> str:
         {
             "postgresql": _local_configuration(ctx),
             "bootstrap": {"initdb": _initdb(ctx), "dcs": bootstrap_dcs(ctx)},
+            **present({"namespace": key_prefix(ctx)}),
         }
     )
 
@@ -78,11 +80,24 @@ def bootstrap_parameters(ctx: Context) -> dict[str, str]:
 
 
 def failsafe_mode(ctx: Context) -> bool | None:
-    """Patroni's ``failsafe_mode``: the manifest decides, then the configuration; ``None`` = do not touch."""
+    """Patroni's ``failsafe_mode``: the manifest decides, then the configuration; ``None`` = do not touch.
+
+    With etcd it is on unless one of them turns it off, because an outage of etcd would stop the writes of all clusters.
+    """
     patroni = ctx.postgresql.spec.patroni
     if patroni is not None and patroni.failsafe_mode is not None:
         return bool(patroni.failsafe_mode)
-    return ctx.config.patroni.enable_patroni_failsafe_mode
+    is_given = ctx.config.origins.get("patroni.enable_patroni_failsafe_mode") in (Origin.GIVEN, Origin.OVERRIDDEN)
+    return ctx.config.patroni.enable_patroni_failsafe_mode or (ctx.store.is_etcd and not is_given)
+
+
+def key_prefix(ctx: Context) -> str:
+    """Return Patroni's ``namespace`` in etcd; empty if the image chooses it.
+
+    Kubernetes fills in the namespace, so a StatefulSet that is restored into another one gets keys of its own.
+    """
+    store = ctx.store
+    return f"{store.prefix}/$(POD_NAMESPACE)/{store.identity}" if store.identity else ""
 
 
 def bootstrap_dcs(ctx: Context) -> dict[str, Any]:

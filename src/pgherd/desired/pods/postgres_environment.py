@@ -8,12 +8,14 @@ wins.
 from __future__ import annotations
 
 from pgherd.desired.context import Context
+from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import secret_name
-from pgherd.desired.patroni.spilo_configuration import compact_json, spilo_configuration
+from pgherd.desired.patroni.spilo_configuration import compact_json, key_prefix, spilo_configuration
 from pgherd.desired.pods.bootstrap_environment import clone_environment, jobs_environment, standby_environment
 from pgherd.desired.pods.environment import (
     Environment,
     appended,
+    escaped,
     field_variable,
     overriding,
     secret_variable,
@@ -21,6 +23,7 @@ from pgherd.desired.pods.environment import (
     variable,
 )
 from pgherd.desired.pods.extensions import extensions_value
+from pgherd.desired.pods.store import store_environment
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.version import desired_version
 from pgherd.facts.extensions import VARIABLE as EXTENSIONS
@@ -71,22 +74,16 @@ def _operator_environment(ctx: Context) -> Environment:
     cluster_labels = dict(sorted(kubernetes.cluster_labels.items()))
     environment += [
         variable("KUBERNETES_LABELS", compact_json(cluster_labels)),
-        variable("SPILO_CONFIGURATION", spilo_configuration(ctx)),
-        *_dcs_environment(ctx),
+        _configuration_variable(ctx),
+        *store_environment(ctx),
     ]
     return environment
 
 
-def _dcs_environment(ctx: Context) -> Environment:
-    """Return the variables that select where Patroni keeps its state."""
-    if ctx.config.etcd_host:
-        return [variable("ETCD_HOST", ctx.config.etcd_host)]
-    environment = [variable("DCS_ENABLE_KUBERNETES_API", "true")]
-    if ctx.config.kubernetes.enable_pod_disruption_budget:
-        environment.append(variable("KUBERNETES_BOOTSTRAP_LABELS", '{"critical-operation":"true"}'))
-    if ctx.uses_configmaps:
-        environment.append(variable("KUBERNETES_USE_CONFIGMAPS", "true"))
-    return environment
+def _configuration_variable(ctx: Context) -> Manifest:
+    """Return Patroni's configuration as data, except for the reference to the pod's namespace in the key prefix."""
+    entry, prefix = variable("SPILO_CONFIGURATION", spilo_configuration(ctx)), key_prefix(ctx)
+    return {**entry, "value": entry["value"].replace(escaped(prefix), prefix)} if prefix else entry
 
 
 def _from_secret(ctx: Context) -> Environment:

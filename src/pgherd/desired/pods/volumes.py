@@ -15,6 +15,7 @@ from pgherd.desired.manifest import Manifest, present, without_nulls
 from pgherd.desired.pods.extensions import extension_volumes
 from pgherd.desired.pods.postgres_environment import DATA_PATH
 from pgherd.desired.pods.security import is_restricted
+from pgherd.desired.pods.store import store_volumes
 from pgherd.desired.pods.tls import certificates
 from pgherd.errors import Fault
 
@@ -63,9 +64,11 @@ def pod_volumes(ctx: Context) -> PodVolumes:
     :raises pgherd.errors.ManifestError: two different volumes have one name.
     """
     extensions = [Placement(volume, mount) for volume, mount in extension_volumes(ctx)]
-    placements = [*_memory_volumes(ctx), *_configured_secret(ctx), *extensions]
+    store = [Placement(volume, mount) for volume, mount in store_volumes(ctx.store)]
+    placements = [*_memory_volumes(ctx), *_configured_secret(ctx), *extensions, *store]
     skipped: list[Fault] = []
     paths = {DATA_PATH: "the data volume"} | {one.mount["mountPath"]: "spec.extensions" for one in extensions}
+    paths |= {one.mount["mountPath"]: "the certificates for etcd" for one in store}
     additional = [
         (f"spec.additionalVolumes[{index}].mountPath", placement)
         for index, placement in enumerate(_additional_volumes(ctx))

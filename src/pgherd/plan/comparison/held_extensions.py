@@ -11,11 +11,11 @@ from dataclasses import replace
 from pgherd.api.manifest.extensions import Extension
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
+from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import troubles
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.comparison.extensions import entries_in_effect
-from pgherd.plan.comparison.no_data import never_started
 
 
 def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Extension]:

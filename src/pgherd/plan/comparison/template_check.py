@@ -23,6 +23,7 @@ from pgherd.desired.template_check import change_digest, option_variables, own_l
 from pgherd.errors import ManifestError
 from pgherd.facts.extensions import Delivered, delivered
 from pgherd.facts.instances import Instance
+from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.template_check import (
@@ -39,7 +40,6 @@ from pgherd.facts.upgrades import previous_data
 from pgherd.facts.view import fields
 from pgherd.plan.comparison.check_pods import CheckPods, is_same_refusal, warnings
 from pgherd.plan.comparison.extensions import in_effect
-from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.steps import Manifest
 
 EXTENSIONS = "spec.extensions"

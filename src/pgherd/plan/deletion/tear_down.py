@@ -259,7 +259,7 @@ def _left(observed: Observed, config: OperatorConfiguration) -> Iterator[str]:
     for secret in observed.children.get("Secret", {}).values():
         if reason := stays_because(secret, observed, config):
             yield f"Secret {secret.metadata.namespace}/{secret.metadata.name} stays: {reason}"
-    elsewhere = "Endpoints" if config.kubernetes_use_configmaps else "ConfigMap"
+    elsewhere = "Endpoints" if config.kubernetes_use_configmaps or config.etcd_host else "ConfigMap"
     for kind, reason in observed.unread.items():
         if kind not in (elsewhere, "PostgresOperation"):
             yield f"{kind} stays: it cannot be read ({reason})"

@@ -21,7 +21,7 @@ PATIENCE = 180.0
 
 def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
     observed, name = cluster.observed, cluster.observed.key.name
-    if cluster.config.etcd_host or not isinstance(observed.patroni, Unknown):
+    if cluster.context.store.is_etcd or not isinstance(observed.patroni, Unknown):
         return
     written = any(observed.child(kind, f"{name}-{part}") for kind in ("ConfigMap", "Endpoints") for part in _OBJECTS)
     if written or any(instance.role for instance in observed.instances):

@@ -13,10 +13,10 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.version import desired_version
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
 from pgherd.facts.members import Member
+from pgherd.facts.no_data import never_started
 from pgherd.facts.pods import Pod
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.comparison.template import CHANGE, images, template_of
 from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
@@ -153,7 +153,8 @@ def _bootstrap_reason(cluster: Cluster, instance: Instance) -> str:
         return ""
     if instance.trouble and not instance.running and _has_other_version(pod, desired_version(cluster.context)):
         return BOOTSTRAP.reason("the major version")
-    if is_initialized(cluster) or (cluster.config.etcd_host and not never_started(cluster.observed)):
+    is_hidden = cluster.context.store.is_etcd and not cluster.observed.has_copies
+    if is_initialized(cluster) or (is_hidden and not never_started(cluster.observed)):
         return ""
     container, revision = pod.container(DATABASE_CONTAINER), pod.metadata.labels.get(REVISION)
     has_failed = container is not None and container.restart_count > 0 and container.state.running is None

@@ -1,9 +1,10 @@
 """Rejects changes to the settings by which members find each other and clients find the members.
 
 Invariant: all pods of a cluster use the same store for Patroni's state, and have the labels that their Services,
-disruption budgets and StatefulSet select. A change to ``kubernetes_use_configmaps``, ``etcd_host`` or the labels would
-reach one pod at a time. Some members would see no leader, and Services would select no pod. All dependent objects are
-therefore left unchanged, and the option is reported.
+disruption budgets and StatefulSet select. A change to ``kubernetes_use_configmaps``, to the labels or to a user's
+variables for etcd would reach one pod at a time. Some members would see no leader, and Services would select no pod.
+All dependent objects are therefore left unchanged, and the option is reported. The options for etcd are decided earlier
+(:mod:`pgherd.desired.store`).
 
 The change is allowed for a cluster with at most one pod, because the old pod stops before the new one starts, but only
 together with its pod template. It is also allowed while no pod of a cluster that never started runs.
@@ -16,13 +17,15 @@ from typing import Any
 
 from pgherd.desired.pods.volumes import POSTGRES
 from pgherd.errors import Fault, ManifestError
+from pgherd.facts.no_data import never_started
+from pgherd.facts.store import ETCD3_ADDRESSES, VARIABLE, Store, StoreKind, recorded_store
 from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest
 
 _FIX = "revert it; it can only be changed while every cluster has at most one pod"
+_VARIABLES = "a variable that selects Patroni's store or its key prefix"
 
 
 def plan_discovery(cluster: Cluster) -> Iterator[Blocked]:
@@ -59,7 +62,11 @@ def moves(present: Manifest, desired: Manifest) -> list[Fault]:
     if max(present["spec"]["replicas"], desired["spec"]["replicas"]) <= 1:
         return []
     problem = "differs from the value in this cluster's running pods, so old and new pods would not find each other"
-    return [Fault(f"configuration.{option}", problem, _FIX) for option in _changed(present, desired)]
+    return [
+        Fault(option if option == _VARIABLES else f"configuration.{option}", problem, _FIX)
+        for option in _changed(present, desired)
+        if option != "etcd_host"
+    ]
 
 
 def _changed(present: Manifest, desired: Manifest) -> list[str]:
@@ -69,7 +76,7 @@ def _changed(present: Manifest, desired: Manifest) -> list[str]:
 
 
 def _place(spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the pods' value of each option. The etcd address is ignored, because a new one may be the same etcd."""
+    """Return the pods' value of each option."""
     containers = spec["template"]["spec"].get("containers", ())
     environment = {
         variable["name"]: variable.get("value", "")
@@ -77,10 +84,12 @@ def _place(spec: Mapping[str, Any]) -> dict[str, Any]:
         if container["name"] == POSTGRES
         for variable in container.get("env") or ()
     }
-    etcd = bool(environment.get("ETCD_HOST"))
+    store = recorded_store(environment.get(VARIABLE, ""))
+    etcd = store is not None or bool(environment.get("ETCD_HOST"))
     scope = environment.get("KUBERNETES_SCOPE_LABEL")
     return {
         "etcd_host": etcd,
+        _VARIABLES: _overrides(store or Store(StoreKind.ETCD), environment) if etcd else None,
         "kubernetes_use_configmaps": None if etcd else bool(environment.get("KUBERNETES_USE_CONFIGMAPS")),
         "kubernetes.cluster_name_label": scope,
         "kubernetes.cluster_labels": {
@@ -88,3 +97,13 @@ def _place(spec: Mapping[str, Any]) -> dict[str, Any]:
         },
         "kubernetes.pod_role_label": environment.get("KUBERNETES_ROLE_LABEL"),
     }
+
+
+def _overrides(store: Store, environment: Mapping[str, str]) -> tuple[object, ...]:
+    """Return what users' variables change about a store in etcd: its kind, its API version and its prefix."""
+    return (
+        "DCS_ENABLE_KUBERNETES_API" in environment,
+        store.api_version == 2 and any(name.startswith(ETCD3_ADDRESSES) for name in environment),
+        environment.get("NAMESPACE") if store.has_inherited_keys else None,
+        environment.get("PATRONI_NAMESPACE"),
+    )

@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.config_and_storage import ASLEEP, PersistentVolumeClaim
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
-from pgherd.plan.volumes.last_leader import ASLEEP, mark_member_0
+from pgherd.plan.volumes.last_leader import mark_member_0
 
 
 def wakes_alone(cluster: Cluster) -> bool:

@@ -18,11 +18,11 @@ from dataclasses import dataclass
 
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.members import MemberRole, PatroniCluster
+from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.no_data import never_started
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.members.hibernation import wakes_alone
@@ -67,6 +67,9 @@ def plan_scale(cluster: Cluster) -> Scale:
     current, desired = live_replicas(cluster), replica_count(cluster.context)
     if cluster.postgresql.spec.hibernated and current:
         return _fall_asleep(cluster, current)
+    if desired > 1 and cluster.context.is_moving:
+        reason = "member 0 moves to the new store first"
+        return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired and wakes_alone(cluster):
         reason = "member 0 was the last leader, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))

@@ -128,7 +128,7 @@ def name_data(cluster: Cluster, operation: PostgresOperation, version: str, iden
     members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
     return NameData(
         reason=f"requested by PostgresOperation {operation.metadata.name}",
-        kind="ConfigMap" if cluster.context.uses_configmaps else "Endpoints",
+        kind=cluster.context.store.objects,
         namespace=key.namespace,
         name=f"{key.name}-config",
         patch={"metadata": {"annotations": {"initialize": identifier}}},

@@ -5,7 +5,7 @@ an empty volume if there is neither a leader nor an ``initialize`` key, and both
 An empty member would therefore win against one that is still recovering. Clients would write to an empty database, and
 the member with the data would refuse to start ("system ID mismatch").
 
-State in etcd is not deleted with the cluster, so there an empty member waits without help.
+A cluster with inherited keys in etcd was adopted together with its state, so there an empty member waits without help.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pgherd.plan.cluster import Cluster
 
 def members_with_data_first(cluster: Cluster, current: int, desired: int) -> int:
     """Return how many members may exist now, while scaling up from ``current`` to ``desired``."""
-    if cluster.config.etcd_host or cluster.observed.leader is not None or is_initialized(cluster):
+    if cluster.context.store.has_inherited_keys or cluster.observed.leader is not None or is_initialized(cluster):
         return desired
     name = cluster.observed.key.name
     claims = {claim for claim, view in cluster.observed.claims.items() if not view.metadata.deleting}

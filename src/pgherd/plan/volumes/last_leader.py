@@ -21,7 +21,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.config_and_storage import ASLEEP, PersistentVolumeClaim
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
@@ -32,8 +32,6 @@ from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.kept_data import is_initialized
 
-ASLEEP = "pgherd.io/asleep"
-"""Annotation on the claim of member 0: it was the leader at hibernation or deletion, and no member has led since."""
 LED = "pgherd.io/led"
 """Annotation on the leader's claim at deletion. The highest value wins; see :func:`_winning_mark`."""
 POSTPONED = "pgherd.io/switchover-postponed"
@@ -148,7 +146,7 @@ def _winning_mark(leader: Instance, kept: Mapping[int, PersistentVolumeClaim]) -
 def why_not_start(cluster: Cluster) -> str:
     """Return why no member may start on the existing volumes; empty if they may or are already running."""
     observed = cluster.observed
-    if cluster.config.etcd_host or observed.instances or is_initialized(cluster):
+    if cluster.context.store.has_inherited_keys or observed.instances or is_initialized(cluster):
         return ""
     kept, name = kept_claims(observed), observed.key.name
     if not kept:

@@ -1,0 +1,79 @@
+"""Applies :mod:`pgherd.desired.store` to an observed cluster."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pgherd.desired.context import Context
+from pgherd.desired.replicas import replica_count
+from pgherd.desired.store import SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
+from pgherd.facts.config_and_storage import ASLEEP
+from pgherd.facts.instances import PATRONI_STATUS
+from pgherd.facts.no_data import never_started
+from pgherd.facts.observed import Observed
+from pgherd.facts.services import Service
+from pgherd.facts.store import MOVING, STORE_ERROR, Store
+
+
+def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
+    """Return the store that the cluster's pod template gets now."""
+    present, current = observed.store, observed.statefulset
+    if present is None:
+        return StoreChoice(ctx.configured_store)
+    is_unused = _is_unused(observed)
+    situation = Situation(
+        present,
+        obstacle="" if is_unused else _obstacle(observed, ctx),
+        guards_address=observed.has_copies,
+        revision=f"{current.metadata.uid} {current.metadata.generation}" if current is not None else "",
+    )
+    choice = choose_store(ctx.config, ctx.configured_store, situation)
+    moving = (choice.moving and not is_unused) or (_was_moved(observed) and not has_arrived(observed))
+    return replace(choice, moving=moving, pods_write_endpoints=_pods_write_endpoints(observed, choice.store))
+
+
+def has_arrived(observed: Observed) -> bool:
+    """True if a member leads in the store of the pod template."""
+    leader = observed.leader
+    return leader is not None and leader.is_confirmed_leader and observed.store_of(leader.name) == observed.store
+
+
+def _was_moved(observed: Observed) -> bool:
+    return observed.statefulset is not None and MOVING in observed.statefulset.metadata.annotations
+
+
+def _is_unused(observed: Observed) -> bool:
+    """True if no member has ever reached the store, so that a wrong address can be corrected."""
+    return never_started(observed) and all(
+        not one.running or STORE_ERROR in one.annotations for one in observed.instances
+    )
+
+
+def _obstacle(observed: Observed, ctx: Context) -> str:
+    current, name = observed.statefulset, observed.key.name
+    if current is None or current.metadata.deleting:
+        return "its StatefulSet is being replaced"
+    if max(current.spec.replicas, replica_count(ctx)) > 1 or any(one.ordinal for one in observed.instances):
+        return SEVERAL_MEMBERS
+    first = observed.claims.get(f"pgdata-{name}-0")
+    has_others = any(claim is not first for claim in observed.claims.values())
+    is_newest = (
+        observed.leader is not None
+        or _was_moved(observed)
+        or (first is not None and ASLEEP in first.metadata.annotations)
+    )
+    if (has_others or "PersistentVolumeClaim" in observed.unread) and not is_newest:
+        return f"{name}-0 is not the leader, and another volume may have newer rows"
+    return ""
+
+
+def _pods_write_endpoints(observed: Observed, store: Store) -> bool:
+    """True for Spilo on etcd as the Zalando operator runs it: its callback writes the primary's Endpoints.
+
+    pgherd's image does not. So the Service gets its selector as soon as one member has that image, which is before a
+    rolling update makes this member the primary.
+    """
+    service = observed.child("Service", observed.key.name)
+    has_selector = isinstance(service, Service) and bool(service.spec.selector)
+    is_spilo = not observed.has_copies and not any(PATRONI_STATUS in one.annotations for one in observed.instances)
+    return store.has_inherited_keys and is_spilo and not has_selector
