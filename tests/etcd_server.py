@@ -115,14 +115,20 @@ class Etcd:
 
 
 @contextlib.contextmanager
-def etcd_server(address: str = "", *, tls: bool = False, login: bool = False, v2: bool = False) -> Iterator[Etcd]:
-    """Run an etcd. Pods reach it if ``address`` is ``Platform.own_address``. ``v2`` adds API version 2."""
+def etcd_server(
+    address: str = "", *, tls: bool = False, login: bool = False, v2: bool = False, advertised: str = ""
+) -> Iterator[Etcd]:
+    """Run an etcd. Pods reach it if ``address`` is ``Platform.own_address``. ``v2`` adds API version 2.
+
+    ``advertised`` is another address and port, to which the server sends its clients.
+    """
     address = address or own_address()
     folder = scratch_folder("etcd-")
     folder.chmod(0o755)
     program = Path(os.environ.get("PGHERD_TEST_ETCD") or etcd.ensure_etcd(package_cache()))
     server = Etcd(address, free_port(address), folder, Process([], folder / "etcd.log", GO), tls)
-    words = etcd.command(program, folder / "data", server.url, f"http://{address}:{free_port(address)}")
+    peer_url = f"http://{address}:{free_port(address)}"
+    words = etcd.command(program, folder / "data", server.url, peer_url, advertised and f"http://{advertised}")
     words += ["--unsafe-no-fsync", "--bcrypt-cost=4", *(["--enable-v2"] if v2 else [])]
     if tls:
         _make_certificates(folder, address)

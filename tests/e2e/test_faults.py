@@ -1,12 +1,13 @@
-"""Two schedules of faults. `make soak` runs hundreds of them (docs/develop/soak.md)."""
+"""Three schedules of faults. `make soak` runs hundreds of them (docs/develop/soak.md)."""
 
 from __future__ import annotations
 
 import pytest
 
-from faults.schedule import ISOLATE, KILL, PRIMARY, REPLICA, Fault, Schedule
+from faults.schedule import ETCD_OUTAGE, ISOLATE, KILL, PRIMARY, REPLICA, Fault, Schedule
 from faults.trial import carry_out
 from localkube_platform import LocalkubePlatform
+from platforms import platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.needs("faults"), pytest.mark.xdist_group("e2e-members")]
 
@@ -19,5 +20,15 @@ SCHEDULES = (
 @pytest.mark.parametrize("schedule", SCHEDULES, ids=str)
 def test_nothing_is_lost(shared: LocalkubePlatform, schedule: Schedule) -> None:
     result = carry_out(shared, schedule)
+    assert not result.complaints()
+    assert result.acknowledged > 0
+
+
+@pytest.mark.long
+def test_nothing_is_lost_with_etcd() -> None:
+    faults = (Fault(ETCD_OUTAGE, PRIMARY, 25, 30), Fault(ISOLATE, PRIMARY, 25, 30))
+    with platform({"kubernetes": {"enable_finalizers": True}}) as machine:
+        machine.operator.start()
+        result = carry_out(machine, Schedule(3, "synchronous", True, False, faults, etcd=True))
     assert not result.complaints()
     assert result.acknowledged > 0

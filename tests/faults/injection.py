@@ -10,7 +10,8 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from clusters import Cluster
-from faults.schedule import FREEZE, FULL, ISOLATE, KILL, OUTAGE, SLOW, STOP, STUCK
+from faults.etcd_link import EtcdLink
+from faults.schedule import ETCD_FREEZE, ETCD_OUTAGE, FREEZE, FULL, ISOLATE, KILL, OUTAGE, SLOW, STOP, STUCK
 from localkube_platform import LocalkubePlatform
 from platforms import eventually, kill_at_once, signal_all
 
@@ -21,8 +22,8 @@ WORKS, RESTS = 0.05, 0.15
 class Injection:
     """``rules`` are the active fault rules. The API server forgets them when it is killed."""
 
-    def __init__(self, machine: LocalkubePlatform, cluster: Cluster) -> None:
-        self.machine, self.cluster = machine, cluster
+    def __init__(self, machine: LocalkubePlatform, cluster: Cluster, link: EtcdLink | None = None) -> None:
+        self.machine, self.cluster, self.link = machine, cluster, link
         self.rules: list[dict[str, Any]] = []
         self._is_down = False
 
@@ -37,6 +38,8 @@ class Injection:
             SLOW: self._slow,
             FULL: self._full,
             OUTAGE: lambda _: self._outage(),
+            ETCD_OUTAGE: lambda _: self.link.etcd.down(),
+            ETCD_FREEZE: lambda _: self.link.etcd.frozen(),
         }
         return ways[kind](pod)
 
@@ -64,9 +67,10 @@ class Injection:
 
     @contextlib.contextmanager
     def _isolated(self, pod: str) -> Iterator[None]:
-        """Cut the pod's requests to the API server, and suspend its replication."""
+        """Cut the pod's requests to the API server and etcd, and suspend its replication."""
         replication = self._processes(pod, "walsender", "walreceiver")
-        with self._rule(action="cut-before", pod=pod, times=0), self._still(replication):
+        from_etcd = self.link.cut(list(self.machine.pids(pod))) if self.link else contextlib.nullcontext()
+        with self._rule(action="cut-before", pod=pod, times=0), from_etcd, self._still(replication):
             yield
 
     @contextlib.contextmanager

@@ -14,12 +14,16 @@ FREEZE = "freeze"
 STUCK = "stuck"
 """Patroni is suspended; its PostgreSQL keeps running."""
 ISOLATE = "isolate"
-"""The member reaches neither the API server nor, by replication, another member; clients reach it."""
+"""The member reaches neither the API server, nor etcd, nor, by replication, another member; clients reach it."""
 SLOW = "slow"
 """The pod runs for a quarter of the time."""
 FULL = "full disk"
 OUTAGE = "API outage"
 """The API server and all controllers are dead. Nodes restart no pods meanwhile."""
+ETCD_OUTAGE = "etcd outage"
+"""etcd is dead, and refuses connections."""
+ETCD_FREEZE = "etcd freeze"
+"""etcd is suspended, and answers nothing."""
 
 KINDS = (KILL, STOP, FREEZE, STUCK, ISOLATE, SLOW, FULL, OUTAGE)
 PRIMARY, REPLICA = "primary", "replica"
@@ -49,15 +53,21 @@ class Schedule:
     failsafe: bool
     operator_dies: bool
     faults: tuple[Fault, ...]
+    etcd: bool = False
+    """Patroni's store is etcd instead of Kubernetes."""
 
     def __str__(self) -> str:
         faults = ", ".join(f"{one.kind} {one.victim} {one.seconds:.0f} s" for one in self.faults)
-        more = [word for word, is_so in (("failsafe", self.failsafe), ("operator dies", self.operator_dies)) if is_so]
+        traits = {"etcd": self.etcd, "failsafe": self.failsafe, "operator dies": self.operator_dies}
+        more = [word for word, is_so in traits.items() if is_so]
         return f"seed {self.seed}: {'; '.join([self.mode, *more])}: {faults}"
 
 
-def schedule(seed: int) -> Schedule:
-    """Choose three to five faults. Consecutive seeds cycle through the modes."""
+def schedule(seed: int, *, etcd: bool = False) -> Schedule:
+    """Choose three to five faults. Consecutive seeds cycle through the modes.
+
+    A quarter of the seeds use etcd, or all with ``etcd``. Half of those get another fault, of etcd itself.
+    """
     chance = random.Random(seed)
     faults = []
     for _ in range(chance.randint(3, 5)):
@@ -67,4 +77,9 @@ def schedule(seed: int) -> Schedule:
         pause = seconds if kind == OUTAGE else round(chance.uniform(0, 40), 1)
         faults.append(Fault(kind, chance.choice((PRIMARY, PRIMARY, REPLICA)), seconds, pause))
     mode = tuple(MODES)[seed % len(MODES)]
-    return Schedule(seed, mode, chance.random() < 0.5, chance.random() < 0.5, tuple(faults))
+    failsafe, operator_dies = chance.random() < 0.5, chance.random() < 0.5
+    etcd |= chance.random() < 0.25
+    if etcd and chance.random() < 0.5:
+        kind, seconds, pause = chance.choice((ETCD_OUTAGE, ETCD_FREEZE)), chance.randint(1, 40), chance.randint(0, 40)
+        faults.insert(chance.randrange(len(faults)), Fault(kind, PRIMARY, seconds, pause))
+    return Schedule(seed, mode, failsafe, operator_dies, tuple(faults), etcd)

@@ -1,8 +1,8 @@
 """Runs schedules of faults until it is interrupted, and adds their results to docs/develop/soak.md.
 
 Several of these programs may run at once: each takes the next seed from the page. ``python tests/faults/soak.py
-[--ttl SECONDS] SEED...`` repeats these seeds and leaves the page unchanged. After a failure, the logs, objects and
-volumes are kept in ``build/soak/SEED``.
+[--ttl SECONDS] [--etcd] SEED...`` repeats these seeds and leaves the page unchanged. After a failure, the logs,
+objects and volumes are kept in ``build/soak/SEED``.
 """
 
 from __future__ import annotations
@@ -90,12 +90,13 @@ def seeds(chosen: list[int]) -> Iterator[tuple[int, bool]]:
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--ttl", type=int, default=QUICK["ttl"])
+    parser.add_argument("--etcd", action="store_true", help="use etcd for all seeds")
     parser.add_argument("seeds", type=int, nargs="*")
     options = parser.parse_args()
     with platform({"kubernetes": {"enable_finalizers": True}}, limited=True) as machine:
         machine.operator.start()
         for seed, counts in seeds(options.seeds):
-            planned = schedule(seed)
+            planned = schedule(seed, etcd=options.etcd)
             print(planned, flush=True)  # noqa: T201
             result = Result(planned)
             try:

@@ -7,6 +7,7 @@ import time
 from dataclasses import dataclass, field
 
 from clusters import QUICK, Cluster
+from faults.etcd_link import EtcdLink, etcd_link
 from faults.injection import Injection
 from faults.schedule import MODES, OUTAGE, PRIMARY, Fault, Schedule
 from faults.workloads import Append, Bank, Register, Workload
@@ -38,6 +39,17 @@ class Result:
 
 def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["ttl"]) -> Result:
     """Create a cluster, run the schedule, and delete the cluster. A failed recovery is part of the result."""
+    if not schedule.etcd:
+        return _carry_out(machine, schedule, ttl, None)
+    with etcd_link() as link:
+        machine.configure(etcd_host=link.host)
+        try:
+            return _carry_out(machine, schedule, ttl, link)
+        finally:
+            machine.configure(etcd_host=None)
+
+
+def _carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int, link: EtcdLink | None) -> Result:
     result = Result(schedule)
     patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
     cluster = Cluster(machine.api, f"acid-{schedule.seed}").create(
@@ -49,13 +61,14 @@ def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["
         postgresql={"version": "18", "parameters": SMALL},
     )
     cluster.wait_settled(members=MEMBERS)
+    assert not link or any(key.endswith(f"/{cluster.name}/leader") for key in link.etcd.keys())  # noqa: SIM118
     if schedule.mode != "asynchronous":
         eventually(cluster.synchronous, "a replica is synchronous")
     clients: list[Workload] = [Append(cluster), Bank(cluster), Register(cluster)]
     with contextlib.ExitStack() as working:
         for client in clients:
             working.enter_context(client)
-        _disturb(machine, cluster, schedule)
+        _disturb(Injection(machine, cluster, link), schedule)
         begin = time.monotonic()
         try:
             _wait_until_healthy(cluster, clients, synchronous=schedule.mode != "asynchronous")
@@ -73,9 +86,9 @@ def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["
     return result
 
 
-def _disturb(machine: LocalkubePlatform, cluster: Cluster, schedule: Schedule) -> None:
+def _disturb(injection: Injection, schedule: Schedule) -> None:
     """Begin and end each fault at its time."""
-    injection, standing = Injection(machine, cluster), list[tuple[float, contextlib.ExitStack]]()
+    machine, cluster, standing = injection.machine, injection.cluster, list[tuple[float, contextlib.ExitStack]]()
 
     def end_those_until(deadline: float) -> None:
         for end, fault in sorted(standing, key=lambda pair: pair[0]):

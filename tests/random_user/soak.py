@@ -52,11 +52,13 @@ def with_result(trial: Trial, source: str, page: str) -> str:
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
-    trial = Trial(seed, script, options.released, KEPT / f"user-{seed}").run()
+    trial = Trial(seed, script, options.released, KEPT / f"user-{seed}", options.etcd).run()
     outcome = trial.report() if trial.failure else f"seed {seed} passed: {' '.join(trial.steps)}"
     print(outcome, flush=True)  # noqa: T201
     if trial.failure and trial.steps and options.shorten:
-        steps = shortest(trial.steps, lambda steps: bool(Trial(seed, steps, options.released).run().failure))
+        steps = shortest(
+            trial.steps, lambda steps: bool(Trial(seed, steps, options.released, etcd=options.etcd).run().failure)
+        )
         print(f"shortest failing sequence: python {sys.argv[0]} --seed {seed} {' '.join(steps)}", flush=True)  # noqa: T201
     return trial
 
@@ -67,6 +69,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, help="repeat this seed, and leave the page unchanged")
     parser.add_argument("operations", nargs="*", help="with --seed: run these operations instead of the seed's")
     parser.add_argument("--released", action="store_true", help="with --seed: test the last release")
+    parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
     parser.add_argument("--no-shorten", dest="shorten", action="store_false", help="do not shorten failing sequences")
     options = parser.parse_args()
     if unknown := set(options.operations) - OPERATIONS.keys():

@@ -26,6 +26,14 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
     ],
 )
 def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
-    trial = Trial(seed, steps.split()).run()
+    trial = Trial(seed, steps.split(), etcd=False).run()
     assert not trial.failure, trial.report()
     assert trial.steps == steps.split()
+
+
+@pytest.mark.long
+def test_every_promise_holds_with_etcd() -> None:
+    steps = ["switchover", "upgrade", "back", "restore", "hibernate", "wake"]
+    trial = Trial(14, steps, etcd=True).run()
+    assert not trial.failure, trial.report()
+    assert trial.steps == steps

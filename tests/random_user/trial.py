@@ -10,11 +10,12 @@ import random
 import shutil
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from clusters import Cluster
+from etcd_server import etcd_server
 from localkube_platform import LocalkubePlatform
 from platforms import broken_invariants, platform
 from random_user import changes, recovery, versions
@@ -39,11 +40,13 @@ class Start:
     configmaps: bool
     keeps_secrets: bool
     released: bool
+    etcd: bool
 
     @classmethod
-    def of(cls, seed: int) -> Start:
+    def of(cls, seed: int, etcd: bool | None = None) -> Start:
+        """``etcd`` overrides the seed's choice of Patroni's store. The release cannot use etcd."""
         choose = random.Random(f"start {seed}").choice
-        return cls(
+        start = cls(
             version=choose((16, 17, 17)),
             members=choose((1, 2, 2, 2, 3)),
             synchronous_mode=choose((False, True, True, "quorum")),
@@ -51,7 +54,10 @@ class Start:
             configmaps=choose((False, True)),
             keeps_secrets=choose((False, True)),
             released=choose((False, False, False, False, True)),
+            etcd=choose((False, False, False, True)),
         )
+        etcd = start.etcd and not start.released if etcd is None else etcd
+        return replace(start, etcd=etcd, released=start.released and not etcd)
 
     def configuration(self) -> dict[str, Any]:
         """The options of ``make up``, except that volumes outlive their cluster."""
@@ -91,17 +97,23 @@ class Trial:
     script: Sequence[str] | None = None
     stays_released: bool = False
     logs: Path | None = None
+    etcd: bool | None = None
 
     steps: list[str] = field(default_factory=list, init=False)
     rows: int = field(default=0, init=False)
     failure: str = field(default="", init=False)
     transcript: Transcript = field(default_factory=Transcript, init=False)
 
+    @property
+    def start(self) -> Start:
+        return Start.of(self.seed, False if self.stays_released else self.etcd)
+
     def run(self) -> Trial:
-        start = Start.of(self.seed)
-        with platform(start.configuration()) as machine:
+        with contextlib.ExitStack() as running:
+            store = {"etcd_host": running.enter_context(etcd_server()).host} if self.start.etcd else {}
+            machine = running.enter_context(platform(self.start.configuration() | store))
             try:
-                self._run(machine, start)
+                self._run(machine, self.start)
             except Exception as error:
                 explains_itself = isinstance(error, AssertionError) and str(error)
                 self.failure = str(error) if explains_itself else traceback.format_exc()
@@ -111,7 +123,7 @@ class Trial:
 
     def report(self) -> str:
         """Describe a failure by the commands that led to it."""
-        return f"seed {self.seed}, {Start.of(self.seed)}\n{self.transcript.text(output=False)}\nFAILED: {self.failure}"
+        return f"seed {self.seed}, {self.start}\n{self.transcript.text(output=False)}\nFAILED: {self.failure}"
 
     def _run(self, machine: LocalkubePlatform, start: Start) -> None:
         cluster = Cluster(machine.api, "acid-shop")

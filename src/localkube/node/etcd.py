@@ -26,13 +26,13 @@ def ensure_etcd(cache: Path, progress: Progress = silent) -> Path:
     raise PackageError(f"conda-forge has no etcd for {platform.machine()}. To fix: apt-get install etcd-server")
 
 
-def command(program: Path, data: Path, client_url: str, peer_url: str) -> list[str]:
+def command(program: Path, data: Path, client_url: str, peer_url: str, advertised_url: str = "") -> list[str]:
     """Return the command of a cluster with one member. It keeps one hour of history, as Patroni needs none."""
     return [
         str(program),
         f"--data-dir={data}",
         f"--listen-client-urls={client_url}",
-        f"--advertise-client-urls={client_url}",
+        f"--advertise-client-urls={advertised_url or client_url}",
         f"--listen-peer-urls={peer_url}",
         f"--initial-advertise-peer-urls={peer_url}",
         f"--initial-cluster=default={peer_url}",
