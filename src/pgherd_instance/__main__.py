@@ -30,6 +30,7 @@ COMMANDS = {
     "from-archive": "pgherd_instance.data.from_archive:main",
     "begin-timeline": "pgherd_instance.upgrade.timelines:main",
     "upgrade": "pgherd_instance.upgrade.prepare:main",
+    "name-data": "pgherd_instance.store.name_data:main",
     "finish-upgrade": "pgherd_instance.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.logical_upgrade.preparation:clean_up",

@@ -2,32 +2,34 @@
 
 from __future__ import annotations
 
+import contextlib
+import re
 from collections.abc import Mapping
 from typing import Any
 
 import yaml
 
-from pgherd_instance.config.environment import Environment
+from pgherd_instance.config.environment import Environment, Kubernetes, is_on, kubernetes_settings
 from pgherd_instance.errors import ConfigurationError
 
-# Unless the Kubernetes API is used, the first of these that has variables is chosen.
+# Unless the Kubernetes API is used, the first of these that has an address is chosen.
 FOREIGN = ("ZOOKEEPER", "EXHIBITOR", "CONSUL", "ETCD3", "ETCD")
+ADDRESSES = frozenset({"host", "hosts", "url", "proxy", "srv", "srv_domain", "discovery_srv"})
+FILES = ("cacert", "cert", "key")
+COPIES = "kubernetes_copies"
+"""With etcd, this section has the labels and the connection for :mod:`pgherd_instance.store.copies`."""
+# Kubernetes sets these for each Service of the namespace, such as ETCD_PORT=tcp://10.0.0.1:2379 for one named etcd.
+_OF_A_SERVICE = re.compile(r"\w+_(SERVICE_(HOST|PORT)\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)")
 
 
 def section(environment: Environment) -> dict[str, Any]:
     """Return the DCS section and ``namespace``. If no variable selects a DCS, the user's configuration has to."""
     kubernetes = environment.kubernetes
     if kubernetes is None:
-        return _foreign(environment.variables)
-    settings: dict[str, Any] = {
-        **kubernetes.settings,
-        "labels": dict(kubernetes.labels),
-        "bootstrap_labels": dict(kubernetes.bootstrap_labels),
-    }
+        return _with_copies(_foreign(environment), environment)
+    settings = _kubernetes(kubernetes)
     if kubernetes.bypass_api_service:
         settings["bypass_api_service"] = True
-    if kubernetes.context:
-        settings["context"] = kubernetes.context
     if kubernetes.use_endpoints:
         settings |= {
             "use_endpoints": True,
@@ -35,6 +37,10 @@ def section(environment: Environment) -> dict[str, Any]:
             "ports": [{"port": 5432, "name": "postgresql"}],
         }
     return {"kubernetes": settings, "namespace": environment.namespace}
+
+
+def uses_etcd(configuration: Mapping[str, Any]) -> bool:
+    return "etcd" in configuration or "etcd3" in configuration
 
 
 def require_client(configuration: Mapping[str, Any]) -> None:
@@ -49,20 +55,47 @@ def require_client(configuration: Mapping[str, Any]) -> None:
         raise ConfigurationError(
             f"Patroni's DCS {stores[0]}",
             "this image has no client for it",
-            f"remove the option etcd_host and the variables {stores[0].upper()}_*, or use the Spilo image",
+            f"remove the variables {stores[0].upper()}_*, or use the Spilo image",
         )
 
 
-def _foreign(variables: Mapping[str, str]) -> dict[str, Any]:
+def _kubernetes(kubernetes: Kubernetes) -> dict[str, Any]:
+    return {
+        **kubernetes.settings,
+        "labels": dict(kubernetes.labels),
+        "bootstrap_labels": dict(kubernetes.bootstrap_labels),
+        **({"context": kubernetes.context} if kubernetes.context else {}),
+    }
+
+
+def _with_copies(store: dict[str, Any], environment: Environment) -> dict[str, Any]:
+    """``NAMESPACE`` is the prefix in etcd here, so only ``POD_NAMESPACE`` says where the pod is."""
+    namespace = environment.variables.get("POD_NAMESPACE")
+    kubernetes = kubernetes_settings(environment.variables)
+    if not (namespace and kubernetes and uses_etcd({**store, **environment.user})):
+        return store
+    return {**store, COPIES: {**_kubernetes(kubernetes), "namespace": namespace}}
+
+
+def _foreign(environment: Environment) -> dict[str, Any]:
+    variables = environment.variables
     for store in FOREIGN:
-        settings = {
-            _key(name.removeprefix(f"{store}_")): _value(name, value)
+        settings: dict[str, Any] = {
+            _key(name.removeprefix(f"{store}_")): value
             for name, value in variables.items()
-            if name.startswith(f"{store}_") and value
+            if name.startswith(f"{store}_") and value and not _OF_A_SERVICE.match(f"{name}={value}")
         }
-        if settings:
-            namespace = variables.get("NAMESPACE", "")
-            return {store.lower(): settings, **({"namespace": namespace} if namespace not in {"", "default"} else {})}
+        if ADDRESSES.isdisjoint(settings):
+            continue
+        if "," in settings.get("host", ""):
+            settings.setdefault("hosts", settings.pop("host"))
+        if "hosts" in settings:
+            settings["hosts"] = _hosts(settings["hosts"])
+        if is_on(settings.pop("use_proxies", "")):
+            settings["use_proxies"] = True
+        settings |= {key: str(environment.paths.real(settings[key])) for key in FILES if key in settings}
+        namespace = variables.get("NAMESPACE", "")
+        return {store.lower(): settings, **({"namespace": namespace} if namespace not in {"", "default"} else {})}
     return {}
 
 
@@ -70,9 +103,9 @@ def _key(parameter: str) -> str:
     return "discovery_srv" if parameter == "DISCOVERY_DOMAIN" else parameter.lower()
 
 
-def _value(name: str, text: str) -> Any:
-    """``HOSTS`` is a YAML list, with or without its brackets."""
-    if not name.endswith("_HOSTS"):
-        return text
-    parsed = yaml.safe_load(text)
-    return parsed if isinstance(parsed, list) else yaml.safe_load(f"[{text}]")
+def _hosts(text: str) -> list[Any]:
+    """Parse a YAML list, or addresses with commas between them. ``[::1]:2379`` is no valid YAML."""
+    with contextlib.suppress(yaml.YAMLError):
+        if isinstance(parsed := yaml.safe_load(text), list):
+            return parsed
+    return [host for part in text.split(",") if (host := part.strip().strip("\"'"))]

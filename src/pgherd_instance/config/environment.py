@@ -155,7 +155,7 @@ def parse(variables: Mapping[str, str]) -> Environment:
         pg_address=get("PG_CONNECT_ADDRESS") or host_port(pod_ip, port),
         clone_method=_clone_method(variables),
         standby=_standby(variables),
-        kubernetes=_kubernetes(variables),
+        kubernetes=kubernetes_settings(variables) if is_on(get("DCS_ENABLE_KUBERNETES_API", "")) else None,
         tls=_tls(variables),
         paths=paths,
         user=_user(variables),
@@ -245,10 +245,11 @@ def _labels(variables: Mapping[str, str], name: str, default: Mapping[str, str])
 COPIED = ("follower_label_value", "tmp_role_label", "cacert", "retriable_http_codes")
 
 
-def _kubernetes(variables: Mapping[str, str]) -> Kubernetes | None:
+def kubernetes_settings(variables: Mapping[str, str]) -> Kubernetes | None:
+    """Return the labels and the connection, or None outside Kubernetes."""
     get = variables.get
     kubeconfig = bool(get("KUBECONFIG"))
-    if not is_on(get("DCS_ENABLE_KUBERNETES_API", "")) or not (kubeconfig or get("KUBERNETES_SERVICE_HOST")):
+    if not (kubeconfig or get("KUBERNETES_SERVICE_HOST")):
         return None
     settings: dict[str, Any] = {
         "scope_label": get("KUBERNETES_SCOPE_LABEL") or "version",

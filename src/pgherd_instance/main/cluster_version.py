@@ -19,17 +19,17 @@ import logging
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from patroni.dcs import Cluster, Member, get_dcs
+from patroni.dcs import Cluster, Member
 from patroni.exceptions import DCSError, PatroniFatalException
 from patroni.request import PatroniRequest
 
 from pgherd_instance import signals
+from pgherd_instance.store.connect import connect
 
 logger = logging.getLogger(__name__)
 
 PAUSE = 1.0
 ANSWER = 3.0
-TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 
 
 def data_version(configuration: Mapping[str, Any]) -> str | None:
@@ -37,16 +37,15 @@ def data_version(configuration: Mapping[str, Any]) -> str | None:
 
     ``configuration`` is the part of Patroni's configuration with the DCS, the member name and the REST API.
     """
-    try:
-        store = get_dcs({**TIMES, **configuration})
-    except PatroniFatalException:
-        return ""
+    store = connect(configuration, reports=True)
     request = PatroniRequest(dict(configuration), insecure=True)
     waits = False
     while True:
         try:
-            cluster = store.get_cluster()
-        except DCSError:
+            cluster = store.result(ANSWER).get_cluster()
+        except PatroniFatalException:
+            return ""
+        except (DCSError, TimeoutError):
             cluster = None
         if cluster is not None:
             if not (cluster.initialize or "").isdigit():

@@ -59,7 +59,8 @@ def show(_: Sequence[str]) -> int:
     """Print the configuration without passwords, and change nothing."""
     configured = configure(*prepare())
     rest_api = configured.patroni["restapi"].get("authentication")
-    for role in filter(None, [*configured.patroni["postgresql"]["authentication"].values(), rest_api]):
+    stores = [store for name in ("etcd", "etcd3") if "password" in (store := configured.patroni.get(name, {}))]
+    for role in filter(None, [*configured.patroni["postgresql"]["authentication"].values(), rest_api, *stores]):
         role["password"] = "<redacted>"
     yaml.safe_dump(configured.patroni, sys.stdout, sort_keys=False)
     return 0

@@ -6,6 +6,12 @@
 * ``configuration_files``: a starting server never reads a partly written file.
 * ``dead_server``: a synchronous standby takes over at once if PostgreSQL dies or hangs.
 * ``defaults``: default parameters of this image.
+* ``etcd_copies``: with etcd, members copy their role and the cluster's state to Kubernetes.
+* ``etcd_errors``: members report why they cannot use etcd.
+* ``etcd_lock``: the lock in etcd is as safe as the one in Kubernetes.
+* ``etcd_mismatch``: a member does not start a second cluster in the wrong etcd.
+* ``etcd_requests``: members change etcd for the operator.
+* ``etcd_timeouts``: a hanging etcd leaves time for failsafe mode.
 * ``failed_start``: members report why PostgreSQL does not start.
 * ``full_volume``: the database is read-only while its volume is nearly full.
 * ``handover``: a stopping primary releases the leader lock without fixed pauses.

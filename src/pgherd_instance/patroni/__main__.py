@@ -36,6 +36,8 @@ CHANGES = (
     "wal_summaries",
 )
 """Modules of this package that have a function ``install``, in the order of installation."""
+WITH_ETCD = ("etcd_errors", "etcd_lock", "etcd_timeouts", "etcd_mismatch", "etcd_requests", "etcd_copies")
+"""These follow if the store is etcd."""
 
 
 def main() -> int:
@@ -45,7 +47,10 @@ def main() -> int:
     with imports.fast():
         from patroni.__main__ import main as patroni
 
-        for change in CHANGES:
+        from pgherd_instance.config.dcs import uses_etcd
+        from pgherd_instance.server import connection
+
+        for change in (*CHANGES, *(WITH_ETCD if uses_etcd(connection.patroni()) else ())):
             import_module(f"pgherd_instance.patroni.{change}").install()
     return int(patroni() or 0)
 

@@ -11,7 +11,7 @@ result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, a
 cluster that already has clients with an empty one.
 
 **An answer is lost.** A member may take the key without learning that it did, and then waits for itself. So the
-same write names the member in the annotation :data:`OWNER`.
+same write names the member in :data:`OWNER`: an annotation, or a second key in etcd (``etcd_lock``).
 
 **The pod is slow.** Patroni creates its roles in a session with a statement timeout of two seconds. If that expires, it
 discards the data, which for a clone may have taken hours to restore. It also logs the password.
@@ -37,10 +37,7 @@ from patroni.postgresql.bootstrap import Bootstrap
 
 from pgherd_instance.data import new_data
 from pgherd_instance.main import backup_timer
-
-KEY = "initialize"
-OWNER = "pgherd.io/bootstrapped-by"
-"""Annotation of Patroni's configuration object. It exists only while the key has no value."""
+from pgherd_instance.store.writes import INITIALIZE, OWNER, writes_of
 
 _create_role = Bootstrap.create_or_update_role
 _write_config = Kubernetes.patch_or_create_config
@@ -57,9 +54,10 @@ def install() -> None:
 
     def bootstrap_again(self: Any) -> Any:
         note = new_data.bootstrap_marker(Path(self.state_handler.data_dir))
-        if (version := version_of_own_key(self)) and not is_bootstrapped_elsewhere(self):
+        writes = writes_of(self.dcs, self.patroni.config)
+        if self.cluster.is_unlocked() and (version := writes.own_bootstrap()) and not is_bootstrapped_elsewhere(self):
             # The version protects another member's key, if this member's copy of the object is outdated.
-            self.dcs.patch_or_create_config({KEY: None}, version)
+            writes.release_bootstrap(version)
             note.unlink(missing_ok=True)
             return "releasing the initialize key of an interrupted bootstrap"
         if note.exists() and not is_bootstrapped_elsewhere(self):
@@ -87,17 +85,9 @@ def install() -> None:
 
 def write_config(self: Any, annotations: dict[str, Any], *arguments: Any, **options: Any) -> bool:
     """Write the annotations as Patroni does, and keep :data:`OWNER` in step with the key."""
-    if KEY in annotations:
-        annotations = {**annotations, OWNER: self._name if annotations[KEY] == "" else None}
+    if INITIALIZE in annotations:
+        annotations = {**annotations, OWNER: self._name if annotations[INITIALIZE] == "" else None}
     return bool(_write_config(self, annotations, *arguments, **options))
-
-
-def version_of_own_key(ha: Any) -> str | None:
-    """Return the configuration object's resource version if this member holds the key, and no member leads."""
-    config = ha.dcs._kinds.get(ha.dcs.config_path) if isinstance(ha.dcs, Kubernetes) else None
-    annotations = (config and config.metadata.annotations) or {}
-    is_own = annotations.get(KEY) == "" and annotations.get(OWNER) == ha.state_handler.name
-    return str(config.metadata.resource_version) if config and is_own and ha.cluster.is_unlocked() else None
 
 
 def is_bootstrapped_elsewhere(ha: Any) -> bool:

@@ -22,6 +22,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 
 from pgherd_instance.patroni.upgrades import has_other_data
+from pgherd_instance.store.writes import writes_of
 from pgherd_instance.upgrade.store import forget_position
 
 logger = logging.getLogger(__name__)
@@ -43,7 +44,7 @@ def install() -> None:
             return False
 
         def release_without_position(leader: Any, _last_lsn: int | None = None) -> bool:
-            forget_position(self.dcs)
+            forget_position(writes_of(self.dcs, self.patroni.config))
             return bool(release(leader))
 
         if has_other_data(self):
@@ -60,5 +61,6 @@ def failover_is_lossless(ha: Any, last_lsn: int | None) -> bool:
     """Return True if a failover loses no commit. ``last_lsn`` is the end of the WAL, or None if unknown."""
     if ha.is_synchronous_mode() or ha.is_standby_cluster():
         return True
-    alone = all(member.name == ha.state_handler.name for member in ha.cluster.members)
-    return alone or (last_lsn is not None and ha.is_failover_possible(cluster_lsn=last_lsn))
+    if all(member.name == ha.state_handler.name for member in ha.cluster.members):
+        return not writes_of(ha.dcs, ha.patroni.config).has_unlisted_members(ha.cluster)
+    return last_lsn is not None and bool(ha.is_failover_possible(cluster_lsn=last_lsn))

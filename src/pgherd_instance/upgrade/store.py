@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import logging
 import time
 from collections.abc import Collection, Mapping
+from concurrent import futures
 from typing import Any
 
-from patroni.dcs import Cluster, get_dcs
+from patroni.dcs import Cluster
 from patroni.exceptions import DCSError
 
 from pgherd_instance import signals
+from pgherd_instance.store.connect import connect
+from pgherd_instance.store.kubernetes_api import Api, ApiError
+from pgherd_instance.store.writes import Writes, writes_of
 
 logger = logging.getLogger(__name__)
 
@@ -19,17 +24,33 @@ REPORT = "pgherd.io/upgrade"
 """Pod annotation with the progress of the member's upgrade, as JSON."""
 PREVIOUS_DATA = "pgherd.io/former-data"
 """Pod annotation with the version and system identifier of the previous data that the member keeps, as JSON."""
-TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 PAUSE = 0.5
 TRIES = 10
 
 
 class Store:
-    """A DCS client. ``configuration`` is the part of Patroni's configuration with the DCS and the member name."""
+    """A DCS client. ``configuration`` is the part of Patroni's configuration with the DCS and the member name.
 
-    def __init__(self, configuration: Mapping[str, Any]) -> None:
+    See :func:`~pgherd_instance.store.connect.connect` for ``reports``.
+    """
+
+    def __init__(self, configuration: Mapping[str, Any], *, reports: bool = False) -> None:
+        self._reports = reports
         self.name = str(configuration["name"])
-        self._dcs = get_dcs({**TIMES, **configuration})
+        self._configuration = configuration
+        self._api = Api.of(configuration)
+
+    @functools.cached_property
+    def _dcs(self) -> Any:
+        """Connects on first use, so that progress can be reported while etcd is down."""
+        connecting = connect(self._configuration, reports=self._reports)
+        while not futures.wait([connecting], PAUSE).done:
+            wait()
+        return connecting.result()
+
+    @functools.cached_property
+    def _writes(self) -> Writes:
+        return writes_of(self._dcs, self._configuration)
 
     def read(self) -> Cluster:
         """Read the cluster's state, retrying until the DCS answers. Exits the process on a stop signal."""
@@ -59,17 +80,18 @@ class Store:
     def identify(self, previous: str, identifier: str) -> bool:
         """Change the cluster's system identifier from ``previous`` to ``identifier``.
 
-        Returns False and changes nothing if the cluster did not wait for this member. On Kubernetes the pause is in the
-        same object, so the write fails if the pause changed since it was read.
+        Returns False and changes nothing if the cluster did not wait for this member. The write fails if the pause
+        changed since it was read.
         """
         while (cluster := self.read()).initialize != identifier:
             if not self.waits_for_this_member(cluster, previous):
                 return False
             try:
-                self._dcs.initialize(create_new=False, sysid=identifier)
+                self._writes.identify(cluster, identifier)
             except Exception as error:  # each DCS has its own errors; the next read decides
                 logger.warning("cannot write the new system identifier to the DCS: %s", error)
                 wait()
+        self._writes.publish()
         return True
 
     def pause(self, *, paused: bool) -> None:
@@ -84,16 +106,18 @@ class Store:
             except Exception as error:  # as above
                 logger.warning("cannot write the pause to the DCS: %s", error)
                 wait()
+        self._writes.publish()
 
     def forget_position(self) -> None:
         """See :func:`forget_position`."""
-        forget_position(self._dcs)
+        forget_position(self._writes)
 
     def forget_synchronous(self) -> None:
         """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
         for _ in range(TRIES):
             sync = self.read().sync
             if sync.is_empty:
+                self._writes.publish()
                 return
             try:
                 self._dcs.delete_sync_state(version=sync.version)
@@ -122,29 +146,22 @@ class Store:
         self.annotate(PREVIOUS_DATA, text if version else None)
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
-        """Annotate the pod if the DCS is Kubernetes. A failure only hides progress, so it is just logged."""
-        api, namespace = getattr(self._dcs, "_api", None), getattr(self._dcs, "_namespace", "")
-        if api is None:
-            return
-        body = {"metadata": {"annotations": {name: json.dumps(text) if text else None}}}
+        """Annotate the pod, if there is one. A failure only hides progress, so it is just logged."""
         try:
-            api.patch_namespaced_pod(self.name, namespace, body)
-        except Exception as error:  # as above
+            if self._api is not None:
+                self._api.patch(f"pods/{self.name}", annotations={name: json.dumps(text) if text else None})
+        except ApiError as error:
             logger.warning("cannot annotate the pod with %s: %s", name, error)
 
 
-def forget_position(dcs: Any) -> None:
+def forget_position(writes: Writes) -> None:
     """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
 
     Either could keep the member with the cluster's data from becoming the leader. A leader that stopped last is alone
     in that list.
     """
     try:
-        if patch := getattr(dcs, "patch_or_create", None):  # Kubernetes keeps both beside the lock
-            patch(dcs.leader_path, {"optime": "0", "failsafe": None}, patch=True)
-        else:
-            dcs.write_status({"optime": 0})
-            dcs.write_failsafe({})
+        writes.forget_position()
     except Exception as error:  # each DCS has its own errors
         logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
 

@@ -135,7 +135,7 @@ def _abort(place: Place, store: Store, entry: Journal, reason: str) -> None:
 
 def settle_data(place: Place, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
     """Resume an interrupted operation, then follow the DCS. See :class:`Store` for ``configuration``."""
-    store = Store(configuration)
+    store = Store(configuration, reports=True)
     if interrupted is not None:
         resume(place, store, interrupted)
     follow(place, store)

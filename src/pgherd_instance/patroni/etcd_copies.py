@@ -1,0 +1,169 @@
+"""With etcd, copies to Kubernetes what Patroni's Kubernetes store would have written there.
+
+Each member labels and annotates its pod, by which Services and the operator find it. The leader also writes the
+ConfigMaps (:mod:`pgherd_instance.store.copies`). While there is no leader, every member does.
+
+Invariant: Patroni's loop never waits for the API server. It only wakes two threads, one for the pod and one for the
+ConfigMaps, so the labels follow the role even while etcd is down. Each thread writes at once what has changed. It also
+compares its copy with the API server regularly, because the operator removes the label of a primary that is silent.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
+from patroni.ha import Ha
+from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
+
+from pgherd_instance.store import copies
+from pgherd_instance.store.copier import LAST_COPY, Copier
+from pgherd_instance.store.etcd_keys import keys_of
+from pgherd_instance.store.kubernetes_api import Api
+
+BOOTSTRAPPING = (
+    PostgresqlState.INITDB,
+    PostgresqlState.CUSTOM_BOOTSTRAP,
+    PostgresqlState.BOOTSTRAP_STARTING,
+    PostgresqlState.CREATING_REPLICA,
+)
+
+
+class PodCopy:
+    """The pod's labels and its annotation ``status``. ``member`` is what Patroni last wrote to its member key."""
+
+    def __init__(self, ha: Any, api: Api) -> None:
+        self._ha, self._api = ha, api
+        self.member: Mapping[str, Any] = {}
+        self._written: Mapping[str, copies.Annotations] = {}
+
+    def copy(self, compare: bool) -> None:
+        if not self.member:
+            return
+        path = f"pods/{self._api.member}"
+        is_current = self._desired() == self._written
+        if is_current and compare:
+            is_current = not copies.differs(self._api.metadata(path) or {}, **self._written)
+        if not is_current:
+            self._written = self._desired()
+            self._api.patch(path, **self._written)
+
+    def _desired(self) -> dict[str, copies.Annotations]:
+        member = self.member
+        return {
+            "labels": labels(self._api.settings, member, leads=self._ha.is_leader()),
+            "annotations": {"status": json.dumps(member, separators=(",", ":"))},
+        }
+
+
+def labels(settings: Mapping[str, Any], member: Mapping[str, Any], *, leads: bool) -> dict[str, str | None]:
+    """Return the labels that Patroni's Kubernetes store gives a member. None removes a label."""
+    role = plain = None
+    if leads:
+        kind = "standby_leader" if member["role"] == PostgresqlRole.STANDBY_LEADER else "leader"
+        role, plain = settings[f"{kind}_label_value"], "primary"
+    elif member["state"] == PostgresqlState.RUNNING and member["role"] != PostgresqlRole.PRIMARY:
+        plain = member["role"]
+        role = settings.get("follower_label_value", plain) if plain == PostgresqlRole.REPLICA else plain
+    is_critical = member["state"] in BOOTSTRAPPING
+    return {
+        settings["role_label"]: role,
+        **({settings["tmp_role_label"]: plain} if settings.get("tmp_role_label") else {}),
+        **{key: value if is_critical else None for key, value in settings["bootstrap_labels"].items()},
+    }
+
+
+class StateCopy:
+    """The ConfigMaps."""
+
+    def __init__(self, dcs: Any, api: Api) -> None:
+        self._dcs, self._api = dcs, api
+        self._written: copies.Copies = {}
+        self._lock: dict[str, str] = {}
+        self._may_be_named = True
+
+    def copy(self, compare: bool) -> None:
+        desired = self._desired()
+        if "leader" in desired:
+            self._may_be_named = True
+        elif self._may_be_named:
+            copies.withdraw_lock(self._api)
+            self._may_be_named = False
+        parts = [part for part in desired if compare or desired[part] != self._written.get(part)]
+        copies.write(self._api, self._dcs, parts, self._desired)
+        self._written = desired
+
+    def _desired(self) -> copies.Copies:
+        cluster = copies.read(self._dcs)
+        if cluster.leader and cluster.leader.name == self._api.member:
+            return {"leader": self._held_lock(cluster.leader), **copies.of_state(cluster)}
+        self._lock = {}
+        return copies.of_state(cluster) if cluster.is_unlocked() else {}
+
+    def _held_lock(self, leader: Any) -> copies.Annotations:
+        """``renewTime`` is when this process first saw this version. So the version is dead if the process is."""
+        version = keys_of(self._dcs).lock_version(leader)
+        if self._lock.get(copies.LOCK_VERSION) != version:
+            now = datetime.now(UTC).isoformat()
+            self._lock = {"acquireTime": now, **self._lock, "renewTime": now, copies.LOCK_VERSION: version}
+        return {"leader": leader.name, "ttl": str(self._dcs.ttl), **self._lock}
+
+
+class Copying:
+    """Connects the two threads with one Patroni."""
+
+    def __init__(self, ha: Any, api: Api) -> None:
+        self._ha, self._pod = ha, PodCopy(ha, api)
+        self._copiers = (
+            Copier("this member's role and status", self._pod.copy),
+            Copier("the cluster's state", StateCopy(ha.dcs, api).copy),
+        )
+        self._touch, self._release = ha.dcs.touch_member, ha.dcs._delete_leader
+        self._cycle, self._shutdown = ha.run_cycle, ha.shutdown
+
+    def touch_member(self, member: Mapping[str, Any]) -> Any:
+        self._publish(member)
+        return self._touch(member)
+
+    def release(self, leader: Any) -> Any:
+        """A Patroni that shuts down would still take itself for the leader."""
+        if released := self._release(leader):
+            self._ha.set_is_leader(False)
+        return released
+
+    def run_cycle(self) -> Any:
+        """Patroni does not describe its member in a cycle that could not reach etcd."""
+        message, server = self._cycle(), self._ha.state_handler
+        if self._pod.member:
+            self._publish({**self._pod.member, "state": server.state, "role": server.role})
+        return message
+
+    def shutdown(self) -> None:
+        self._shutdown()
+        self._publish(self._pod.member)
+        deadline = time.monotonic() + LAST_COPY
+        for copier in self._copiers:
+            copier.finish(deadline)
+
+    def _publish(self, member: Mapping[str, Any]) -> None:
+        self._pod.member = member
+        for copier in self._copiers:
+            copier.wake()
+
+
+def install() -> None:
+    """Patch Patroni before it starts."""
+    initialize = Ha.__init__
+
+    def with_copies(self: Any, *arguments: Any) -> None:
+        initialize(self, *arguments)
+        if api := Api.of(self.patroni.config):
+            copying = Copying(self, api)
+            self.dcs.touch_member, self.dcs._delete_leader = copying.touch_member, copying.release
+            self.run_cycle, self.shutdown = copying.run_cycle, copying.shutdown
+
+    Ha.__init__ = with_copies
