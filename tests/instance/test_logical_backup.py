@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
+import threading
 import time
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
+from socketserver import TCPServer
 from typing import Any
 
 import pytest
@@ -16,7 +20,7 @@ from pgarchive.location import locate
 from pgarchive.store import open_store
 from pgherd_instance.dumps import dump_files
 from pgherd_instance.dumps.dump_store import outdated, variables
-from pgherd_instance.dumps.logical_backup import sources
+from pgherd_instance.dumps.logical_backup import pods, sources
 from pgherd_instance.errors import ConfigurationError, InstanceError
 
 SCOPE = {"SCOPE": "acid-a"}
@@ -109,3 +113,23 @@ def test_a_dump_that_fails_leaves_nothing(storage: Storage, tmp_path: Path, monk
         dump_files.whole("nowhere", open_store(storage.variables("path")), 1)
     assert storage.objects == {}
     assert storage.uploads == {}
+
+
+def test_the_api_server_is_asked_again_until_a_proxy_has_started(tmp_path: Path) -> None:
+    class Proxy(BaseHTTPRequestHandler):
+        has_started = False
+
+        def do_GET(self) -> None:
+            if Proxy.has_started:
+                self.wfile.write(b'HTTP/1.0 200 OK\r\n\r\n{"items": []}')
+            Proxy.has_started = True
+
+    with TCPServer(("127.0.0.1", 0), Proxy) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        cluster = {"cluster": {"server": f"http://127.0.0.1:{server.server_address[1]}"}}
+        (tmp_path / "config").write_text(json.dumps({"clusters": [cluster], "users": [{"user": {"token": "t"}}]}))
+        given = {"KUBECONFIG": str(tmp_path / "config"), "LOGICAL_BACKUP_CONNECT_RETRY_DELAY": "0"}
+        try:
+            assert pods({**SCOPE, **given, "CLUSTER_NAME_LABEL": "cluster-name", "POD_NAMESPACE": "team"}) == []
+        finally:
+            server.shutdown()

@@ -9,6 +9,8 @@ Labels = dict[str, str]
 
 LOGICAL_BACKUP = "spilo-logical-backup"
 """Value of the label ``application`` of the CronJob that makes dumps, of its Jobs and of their pods."""
+BACKUP_PROOF = "pgherd-backup-proof"
+"""The same for restore tests."""
 
 
 def base_labels(ctx: Context) -> Labels:
@@ -48,7 +50,7 @@ def backup_labels(ctx: Context) -> Labels:
 
 def proof_labels(ctx: Context) -> Labels:
     """Labels of the backup verification job and its pods, distinct from those of members."""
-    return {**full_labels(ctx), "application": "pgherd-backup-proof"}
+    return {**full_labels(ctx), "application": BACKUP_PROOF}
 
 
 def overwritten_selector_labels(ctx: Context) -> Labels:

@@ -17,6 +17,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instanc
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
+from pgherd.facts.pods import Pod
 from pgherd.facts.reads import READS
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
@@ -310,10 +311,10 @@ def _patch(world: World, step: PatchObject) -> None:
         )
         if (pod := world.observed.child("Pod", step.name)) is not None:
             annotations = merged(dict(pod.metadata.annotations), metadata.get("annotations") or {})
-            world.put(
-                "Pod",
-                msgspec.structs.replace(pod, metadata=msgspec.structs.replace(pod.metadata, annotations=annotations)),
-            )
+            pod = msgspec.structs.replace(pod, metadata=msgspec.structs.replace(pod.metadata, annotations=annotations))
+            if isinstance(pod, Pod) and step.subresource == "status":
+                pod = msgspec.structs.replace(pod, status=msgspec.structs.replace(pod.status, **step.patch["status"]))
+            world.put("Pod", pod)
     elif step.kind == "postgresql" and world.observed.resource is not None:
         resource = world.observed.resource
         finalizers = tuple(step.patch["metadata"].get("finalizers", resource.metadata.finalizers))

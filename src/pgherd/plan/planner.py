@@ -20,6 +20,7 @@ from pgherd.errors import ManifestError
 from pgherd.plan.apply import plan_adopted, plan_disruption, plan_endpoints, plan_services
 from pgherd.plan.children.backup_jobs import plan_backup_proof, plan_logical_backup
 from pgherd.plan.children.event_streams import plan_event_streams
+from pgherd.plan.children.finished_jobs import plan_finished_jobs
 from pgherd.plan.children.network_policy import plan_network_policy
 from pgherd.plan.children.obsolete import plan_obsolete
 from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
@@ -170,6 +171,7 @@ CONCERNS = (
     # A job without its account or the superuser's Secret cannot start, which would show only at its scheduled time.
     Concern("logical backup", plan_logical_backup, needs=(account, pod_secrets)),
     Concern("backup proof", plan_backup_proof, needs=(account, pod_secrets)),
+    Concern("finished jobs", plan_finished_jobs, independent=True),
     Concern("event streams", plan_event_streams, independent=True),
     Concern("obsolete", plan_obsolete, independent=True),
 )

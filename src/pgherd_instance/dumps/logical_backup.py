@@ -10,11 +10,12 @@ import ssl
 import subprocess
 import sys
 import time
+import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import yaml
 
@@ -28,6 +29,7 @@ logger = logging.getLogger(__name__)
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 """Directory with the pod's token and the API server's CA certificate."""
+T = TypeVar("T")
 
 
 def main(_: Sequence[str]) -> int:
@@ -100,9 +102,22 @@ def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
     request = urllib.request.Request(f"{server}{path}", headers={"Authorization": f"Bearer {token}"})
     trust = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=authority))
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), trust)
-    with direct.open(request, timeout=30) as answer:
+    with _patiently(environment, lambda: direct.open(request, timeout=30)) as answer:
         items: list[dict[str, Any]] = json.load(answer)["items"]
     return [pod for pod in items if "connection-pooler" not in pod["metadata"]["labels"]]
+
+
+def _patiently(environment: Mapping[str, str], request: Callable[[], T]) -> T:
+    """Repeat a request while connections fail, as they do until a service mesh's proxy has started."""
+    for _ in range(number(environment, "LOGICAL_BACKUP_CONNECT_RETRIES") - 1):
+        try:
+            return request()
+        except urllib.error.HTTPError:
+            raise
+        except OSError as error:
+            logger.warning("the API server does not answer: %s", error)
+            time.sleep(seconds(environment, "LOGICAL_BACKUP_CONNECT_RETRY_DELAY", 2))
+    return request()
 
 
 def _api_server(environment: Mapping[str, str]) -> tuple[str, str, str | None]:
