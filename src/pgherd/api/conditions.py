@@ -63,6 +63,8 @@ class ConditionType(StrEnum):
     """A base backup was restored and verified, and no later verification failed."""
     DUMPED = "Dumped"
     """The last logical backup succeeded. Only clusters with ``enableLogicalBackup`` have it."""
+    LOGS_SHIPPED = "LogsShipped"
+    """PostgreSQL's logs reach their bucket. Only clusters with ``log_s3_bucket`` and pgherd's image have it."""
     REPLICATION_SLOTS = "ReplicationSlots"
     """The primary has the slots of the manifest, and no other logical slot. Present only if there is such a slot."""
     ISOLATED = "Isolated"
@@ -117,6 +119,8 @@ class Reason(StrEnum):
     DUMP_COMPLETE = "DumpComplete"
     DUMP_FAILED = "DumpFailed"
     NO_DUMP = "NoDump"
+    SHIPPED = "Shipped"
+    SHIPPING_FAILED = "ShippingFailed"
     SLOTS_EXIST = "SlotsExist"
     SLOT_PENDING = "SlotPending"
     SLOT_MISSING = "SlotMissing"
@@ -218,6 +222,10 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.DUMP_COMPLETE: "the message says when the last logical backup was finished",
         Reason.DUMP_FAILED: "the last Job of the schedule failed; the message says how to read its log",
         Reason.NO_DUMP: "the first logical backup is not finished",
+    },
+    ConditionType.LOGS_SHIPPED: {
+        Reason.SHIPPED: "no member has a log that is overdue",
+        Reason.SHIPPING_FAILED: "logs wait on a volume or were lost, or a variable is invalid; the message says which",
     },
     ConditionType.REPLICATION_SLOTS: {
         Reason.SLOTS_EXIST: "every slot of spec.patroni.slots and spec.streams exists",

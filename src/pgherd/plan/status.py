@@ -27,6 +27,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
 from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.stale_primaries import stale_primaries
+from pgherd.plan.log_conditions import log_conditions
 from pgherd.plan.plan import DerivedCondition, Plan, describe_blocked
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
@@ -108,6 +109,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *archive_conditions(facts.observed, facts.previous),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
+        *log_conditions(facts.observed, facts.previous),
         *isolation_conditions(facts.observed, facts.previous),
     )
     summary = _cluster_status(facts, verdicts)

@@ -148,6 +148,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         ("DiskSpace", "False", Health.DEGRADED),
         ("BackupProved", "False", Health.DEGRADED),
         ("Dumped", "False", Health.DEGRADED),
+        ("LogsShipped", "False", Health.DEGRADED),
         ("Progressing", "True", Health.CHANGING),
         ("ReplicaService", "False", Health.DEGRADED),
     )
