@@ -2946,6 +2946,10 @@ spec:
                       own image. Wins over `spilo_privileged`, `spilo_allow_privilege_escalation` and `additional_pod_capabilities`.
                       Does not apply to clusters that were taken over from another operator; manifest `podSecurityRestricted`
                       wins.'
+                  pod_ids_from_platform:
+                    type: boolean
+                    description: Write no default user ID, group ID or fsGroup into pods, because the platform assigns them,
+                      as OpenShift does. IDs that the configuration or a manifest sets are still written.
                   watched_namespace:
                     type: string
                     description: Namespace to watch; `*` for all, empty for the one of the operator. The environment variable
@@ -3652,6 +3656,10 @@ spec:
                     type: integer
                     format: int32
                     description: Connections to the database, shared evenly by the pooler pods (integer division).
+                  connection_pooler_mount_token:
+                    type: boolean
+                    description: Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container
+                      may.
                   connection_pooler_default_cpu_request:
                     type: string
                     pattern: ^(|\d+m|\d+(\.\d{1,3})?)$

@@ -46,7 +46,7 @@ databases keep running if you remove the operator:
 
 An update of the operator replaces its ConfigMap `pgherd`, and a new database image starts a rolling update. To choose
 the time, approve updates manually. To keep your own options, copy the ConfigMap, and set `CONFIG_MAP_NAME` in the
-Subscription.
+Subscription. On OpenShift, add `pod_ids_from_platform: "true"` to that copy before you create a cluster.
 """
 
 

@@ -156,12 +156,15 @@ def test_options_without_effect_are_reported_when_set() -> None:
         "timeouts": {"pod_label_wait_timeout": "3m"},
     }
     config = parse_operator_configuration({"configuration": given})
-    assert [str(one) for one in unhandled_options(config)] == [
-        "aws_or_gcp.log_s3_bucket: pods get the variables, but pgherd's own image sends no logs yet"
-    ]
+    assert unhandled_options(config) == []
     told = {fault.path: fault.problem for fault in notices(config)}
-    assert set(told) == {"aws_or_gcp.log_s3_bucket", "timeouts.pod_label_wait_timeout"}
+    assert set(told) == {"timeouts.pod_label_wait_timeout"}
     assert told["timeouts.pod_label_wait_timeout"].startswith("has no effect here: ")
+
+
+def test_nothing_is_missing() -> None:
+    assert GAPS == ()
+    assert "Missing" not in compatibility_page()
 
 
 def test_etcd_is_supported() -> None:

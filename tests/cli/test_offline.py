@@ -386,8 +386,8 @@ def test_a_configuration_with_faults_is_refused_with_all_of_them_and_their_lines
     assert f"{file}:11: configuration.workers: must be a whole number" in str(told.value)
 
 
-def test_validate_reports_options_without_effect() -> None:
+def test_validate_has_no_note_for_log_shipping() -> None:
     data = CONFIG_MAP + '  log_s3_bucket: "logs"\n'
     result = call("validate", "-f", "-", "--strict", stdin=data)
-    assert "note: data.log_s3_bucket: pods get the variables, but" in result.stdout
+    assert "log_s3_bucket" not in result.stdout
     assert result.exit_code == 0, result.stdout

@@ -67,6 +67,21 @@ def test_without_the_option_no_pod_passes() -> None:
     assert all(list(violations(pod["spec"])) for _, pod in pods(context(manifest(**EVERYTHING))))
 
 
+@pytest.mark.parametrize("sidecar", [False, True])
+def test_no_pod_has_an_id_if_the_platform_assigns_them(sidecar: bool) -> None:
+    spec = {**EVERYTHING, "enableBackupProof": True, "connectionPooler": {"sidecar": sidecar}}
+    for name, pod in pods(restricted({**ON, "pod_ids_from_platform": True}, **spec)):
+        assert not any(field in str(pod) for field in ("runAsUser", "runAsGroup", "fsGroup")), name
+        assert list(violations(pod["spec"])) == []
+
+
+def test_an_explicit_id_is_written_although_the_platform_assigns_them() -> None:
+    security = pod_template(restricted({**ON, "pod_ids_from_platform": True}, spiloFSGroup=7))["spec"][
+        "securityContext"
+    ]
+    assert (security["fsGroup"], security.get("runAsUser")) == (7, None)
+
+
 def test_with_the_option_every_pod_passes() -> None:
     found = dict(pods(restricted(**EVERYTHING)))
     assert set(found) == {"acid-demo", "acid-demo-pooler", "acid-demo-pooler-repl", "logical-backup-acid-demo"}

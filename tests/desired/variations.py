@@ -168,6 +168,10 @@ POD = {
         additional_pod_capabilities=["sys_nice", "NET_ADMIN"],
     ),
     "pod_security_restricted": _options({**_POOLERS, **_BACKUP, **_SIDECAR}, pod_security_restricted=True),
+    "pod_ids_from_platform": _options(
+        {**_POOLERS, **_BACKUP}, pod_security_restricted=True, pod_ids_from_platform=True
+    ),
+    "connection_pooler_mount_token": _options(_POOLERS, connection_pooler_mount_token=True),
     "pod_security_restricted+others": Variation(
         {
             "spiloRunAsUser": 10001,

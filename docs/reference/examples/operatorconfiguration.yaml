@@ -177,6 +177,9 @@ configuration:
     # `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not apply to clusters
     # that were taken over from another operator; manifest `podSecurityRestricted` wins.
     pod_security_restricted: false
+    # Write no default user ID, group ID or fsGroup into pods, because the platform assigns them, as
+    # OpenShift does. IDs that the configuration or a manifest sets are still written.
+    pod_ids_from_platform: false
     # Namespace to watch; `*` for all, empty for the one of the operator. The environment variable
     # `WATCHED_NAMESPACE` wins.
     watched_namespace: "example"
@@ -566,6 +569,9 @@ configuration:
     connection_pooler_mode: "transaction"
     # Connections to the database, shared evenly by the pooler pods (integer division).
     connection_pooler_max_db_connections: 60
+    # Mount the service account's token in pooler pods. PgBouncer needs none, but an injected
+    # container may.
+    connection_pooler_mount_token: false
     # CPU request of pooler pods when the manifest has none. Empty = none.
     connection_pooler_default_cpu_request: "100m"
     # Memory request of pooler pods when the manifest has none. Empty = none.

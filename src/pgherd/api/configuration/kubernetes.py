@@ -55,6 +55,10 @@ class Kubernetes(OptionSection):
     `spilo_allow_privilege_escalation` and `additional_pod_capabilities`. Does not apply to clusters that were taken
     over from another operator; manifest `podSecurityRestricted` wins.
     """
+    pod_ids_from_platform: bool = option(False)
+    """Write no default user ID, group ID or fsGroup into pods, because the platform assigns them, as OpenShift does.
+    IDs that the configuration or a manifest sets are still written.
+    """
     watched_namespace: str = option("")
     """Namespace to watch; `*` for all, empty for the one of the operator. The environment variable
     `WATCHED_NAMESPACE` wins.

@@ -84,6 +84,20 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"configuration\.kubernetes\.pod_ids_from_platform",
+        "not available: pooler pods always have fixed IDs",
+        "available, off by default",
+        "OpenShift refuses pods with fixed IDs",
+        {},
+    ),
+    Difference(
+        r"configuration\.connection_pooler\.connection_pooler_mount_token",
+        "not available: pooler pods always mount the token",
+        "off by default; existing pods lose the token when they are next replaced for a change",
+        "the token may change Patroni's lock",
+        {},
+    ),
+    Difference(
         r"spec\.podSecurityRestricted|configuration\.kubernetes\.pod_security_restricted",
         "not available: no database pod passes the restricted Pod Security Standard",
         "available, off by default",

@@ -236,17 +236,12 @@ def compatibility_page() -> str:
         f"| supported | {counts[Support.SUPPORTED]} | as in the Zalando operator |",
         f"| differs | {counts[Support.DIFFERS]} | see [Differences](#differences) |",
         f"| no effect | {counts[Support.NO_EFFECT]} | accepted; nothing depends on it |",
-        f"| not yet | {counts[Support.NOT_YET]} | read, checked, explained, and not acted upon:"
-        " see [Missing](#missing) |",
+        *([f"| not yet | {counts[Support.NOT_YET]} | not acted upon: see [Missing](#missing) |"] if GAPS else []),
         "",
-        "If a manifest uses a missing feature, this is reported in its condition `ConfigurationValid`, reason",
-        "`NotYetHandled`, and in `pgherd validate`. [Quirks](quirks.md) describes differences in child objects,",
-        "[Start](../reference/start.md) the flags and environment variables.",
-        "",
-        "## Missing",
-        "",
+        "[Quirks](quirks.md) describes differences in child objects, and [Start](../reference/start.md) the flags and",
+        "environment variables.",
+        *_missing_section(),
     ]
-    lines += _table("What", "Fields and options", "What does not happen", rows=_gap_rows())
     lines += ["", "## Differences", ""]
     entries = (*SCHEMA_DIFFERENCES, *DEFAULT_DIFFERENCES, *BEHAVIOUR_DIFFERENCES)
     rows = [(_where(entry), entry.reference, entry.ours, entry.reason) for entry in entries]
@@ -290,9 +285,11 @@ def _where(entry: Difference) -> str:
     return f"`{_escaped(entry.where.replace(chr(92), '').replace('.*', '*'))}`"
 
 
-def _gap_rows() -> Iterator[tuple[str, str, str]]:
-    for gap in GAPS:
-        yield gap.name, ", ".join(f"`{path}`" for path in (*gap.fields, *gap.options)), gap.missing
+def _missing_section() -> list[str]:
+    rows = [(gap.name, ", ".join(f"`{path}`" for path in (*gap.fields, *gap.options)), gap.missing) for gap in GAPS]
+    reported = "`pgherd validate` and the condition `ConfigurationValid` (reason `NotYetHandled`) report these."
+    table = _table("What", "Fields and options", "What does not happen", rows=rows)
+    return ["", "## Missing", "", reported, "", *table] if rows else []
 
 
 def _verdict_row(path: str, verdict: Verdict) -> tuple[str, str, str]:

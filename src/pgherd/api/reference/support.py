@@ -40,15 +40,7 @@ class Gap:
 
 _OFF: tuple[Any, ...] = (None, False, "off", "", [])
 
-GAPS: tuple[Gap, ...] = (
-    Gap(
-        "log shipping",
-        "pods get the variables, but pgherd's own image sends no logs yet",
-        (),
-        ("aws_or_gcp.log_s3_bucket",),
-        partly=True,
-    ),
-)
+GAPS: tuple[Gap, ...] = ()
 
 _NO_WAITS = "pgherd does not block on waits: it reconciles again when something changes"
 

@@ -46,18 +46,23 @@ def pod_security(ctx: Context) -> Manifest:
     if is_restricted(ctx):
         if user == 0:
             raise _root_fault(ctx)
-        user, group = _first(user, USER), _first(group, GROUP)
+        user, group = _first(user, _default(ctx, USER)), _first(group, _default(ctx, GROUP))
     return present({"runAsUser": user, "runAsGroup": group, "fsGroup": filesystem_group(ctx), **_not_root(ctx)})
 
 
 def pooler_security(ctx: Context, user: int, group: int) -> Manifest:
     """Return the security context of pooler pods, which run as their image's user."""
-    return present({"runAsUser": user, "runAsGroup": group, "fsGroup": filesystem_group(ctx), **_not_root(ctx)})
+    return present({**image_user(ctx, user, group), "fsGroup": filesystem_group(ctx), **_not_root(ctx)})
+
+
+def image_user(ctx: Context, user: int, group: int) -> Manifest:
+    """Return the fields that select an image's own user; none if the platform assigns the IDs."""
+    return present({"runAsUser": _default(ctx, user), "runAsGroup": _default(ctx, group)})
 
 
 def filesystem_group(ctx: Context) -> int | None:
     group = _first(ctx.postgresql.spec.spilo_fs_group, ctx.config.kubernetes.spilo_fsgroup)
-    return _first(group, GROUP) if is_restricted(ctx) else group
+    return _first(group, _default(ctx, GROUP)) if is_restricted(ctx) else group
 
 
 def container_security(ctx: Context, *, database: bool = False) -> Manifest:
@@ -135,6 +140,10 @@ def _root_fault(ctx: Context) -> Exception:
         fix="remove it, or set spec.podSecurityRestricted to false",
         value="0",
     )
+
+
+def _default(ctx: Context, number: int) -> int | None:
+    return None if ctx.config.kubernetes.pod_ids_from_platform else number
 
 
 def _first(own: int | None, configured: int | None) -> int | None:

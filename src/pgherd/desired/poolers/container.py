@@ -19,7 +19,7 @@ from pgherd.desired.names import ServiceRole, pooler_auth_secret, secret_name, s
 from pgherd.desired.pods.containers import container_ports
 from pgherd.desired.pods.environment import Environment, secret_variable, variable
 from pgherd.desired.pods.resources import ResourceDefaults, container_resources, requested_by
-from pgherd.desired.pods.security import pooler_container_security
+from pgherd.desired.pods.security import image_user, pooler_container_security
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_instances, pooler_user, sidecar_poolers
 from pgherd.desired.server_certificate import makes_certificate
@@ -47,7 +47,6 @@ class Place:
 OWN_POD = Place(SIDECAR, 5432)
 _AT_ONCE = {"periodSeconds": 1}
 """Probed every second, because a database pod is not ready until its PgBouncer listens."""
-_OWN_USER = {"runAsUser": USER, "runAsGroup": GROUP}
 
 
 def pooler_container(ctx: Context, role: ServiceRole, place: Place) -> Manifest:
@@ -63,6 +62,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: Place) -> Manifest:
         "subPath": "userlist.txt",
         "readOnly": True,
     }
+    user = {} if place is OWN_POD else image_user(ctx, USER, GROUP)
     requested = requested_by(section.resources if section is not None else None, "spec.connectionPooler.resources")
     return present(
         {
@@ -75,7 +75,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: Place) -> Manifest:
             "env": _environment(ctx, role, place),
             "resources": container_resources(ctx, requested, _defaults(ctx)),
             "volumeMounts": [user_list, *(tls.mounts if tls else ())],
-            "securityContext": {**pooler_container_security(ctx), **({} if place is OWN_POD else _OWN_USER)},
+            "securityContext": {**pooler_container_security(ctx), **user},
         }
     )
 

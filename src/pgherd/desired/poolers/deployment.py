@@ -131,6 +131,9 @@ def _pod(ctx: Context, role: ServiceRole) -> Manifest:
     return present(
         {
             "serviceAccountName": ctx.config.kubernetes.pod_service_account_name,
+            "automountServiceAccountToken": bool(ctx.config.connection_pooler.connection_pooler_mount_token),
+            "priorityClassName": ctx.postgresql.spec.pod_priority_class_name
+            or ctx.config.kubernetes.pod_priority_class_name,
             "terminationGracePeriodSeconds": grace_period(ctx),
             "securityContext": pooler_security(ctx, USER, GROUP),
             "tolerations": tolerations(ctx),

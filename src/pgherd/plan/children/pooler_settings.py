@@ -20,11 +20,13 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
+from pgherd.facts.fingerprint import APPLIED, intent
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.poolers import Gate
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
+from pgherd.plan.children.pooler_additions import lacks_additions, without_additions
 from pgherd.plan.children.pooler_annotations import with_present_annotations
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
@@ -76,6 +78,16 @@ def plan_pooler_settings(cluster: Cluster) -> Iterator[Step]:
 
 def with_present_template(cluster: Cluster, manifest: Manifest) -> Manifest:
     """Return the Deployment as it is to be written: with no new pod template for what running pods can change."""
+    current = cluster.live(manifest)
+    if isinstance(current, Deployment) and lacks_additions(current):
+        kept = _with_present_settings(cluster, without_additions(manifest))
+        # An adopted Deployment has the digest of a template that was never written.
+        if not changes_template(current, kept) or current.metadata.annotations.get(APPLIED) == intent(kept):
+            return kept
+    return _with_present_settings(cluster, manifest)
+
+
+def _with_present_settings(cluster: Cluster, manifest: Manifest) -> Manifest:
     current = cluster.live(manifest)
     if isinstance(current, Deployment) and _reloads(cluster, current):
         kept = with_present_annotations(cluster, _with_present_variables(current, manifest))

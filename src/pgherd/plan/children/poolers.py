@@ -30,6 +30,7 @@ from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 
 RECHECK = 10.0
+_PRIORITY_CLASS = ("podPriorityClassName", "pod_priority_class_name")
 
 
 def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -120,7 +121,7 @@ def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:
     if cluster.postgresql.spec.hibernated:
         return step  # its clients have lost their database already
     missing = cluster.observed.named.missing
-    if missing is not None and missing.path.startswith("spec.tls"):
+    if missing is not None and (missing.path.startswith("spec.tls") or missing.path.endswith(_PRIORITY_CLASS)):
         return Blocked(f"replace the pods of {step.subject}", str(missing))
     held = held_back(cluster, "pooler_update", f"replace the pods of {step.subject}")
     return held or replace(step, replaces_poolers=True)

@@ -30,6 +30,7 @@ def _rest(template: Fields) -> Any:
     resources = [container.get("resources") or {} for container in spec.get("containers") or ()]
     return (
         (template.get("metadata") or {}).get("annotations") or {},
+        spec.get("automountServiceAccountToken"),
         [volume["name"] for volume in spec.get("volumes") or ()],
         [{kind: amounts(quantities) for kind, quantities in of_one.items()} for of_one in resources],
     )
