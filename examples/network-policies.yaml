@@ -4,6 +4,7 @@
 # * `application: spilo` comes from the option `cluster_labels`. Add `cluster-name` to isolate clusters from each other.
 # * Clients need the label `database-client: "true"`. For clients in other namespaces, add a namespaceSelector.
 # * 443 and 6443 are the ports of the API server's Service and of the server itself. Network plugins check one or the other.
+# * The rule for port 2379 is needed only with the option `etcd_host`. It assumes that etcd runs in the namespace `etcd`.
 #
 # `pgherd psql` and `pgherd switchover` fall back to the API server and need no rule.
 apiVersion: networking.k8s.io/v1
@@ -26,6 +27,8 @@ spec:
   - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}, {port: 443, protocol: TCP}, {port: 6443, protocol: TCP}]
   - to: [{podSelector: {matchLabels: {application: spilo}}}]
     ports: [{port: 5432, protocol: TCP}, {port: 8008, protocol: TCP}]
+  - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: etcd}}}]
+    ports: [{port: 2379, protocol: TCP}]
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

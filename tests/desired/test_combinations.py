@@ -85,6 +85,7 @@ def test_every_mount_has_a_volume(ctx: Context) -> None:
 def test_every_secret_that_a_pod_reads_is_created(ctx: Context) -> None:
     """Covers only the roles of this cluster; a clone's source has its own."""
     made = {desired.name for desired in role_secrets(ctx) if desired.namespace == ctx.namespace}
+    made.add(ctx.config.etcd_credentials_secret)  # the user creates it
     for child in desired_children(ctx):
         if child["kind"] in ("StatefulSet", "Deployment", "CronJob"):
             for _, variables in lists(child):

@@ -12,9 +12,11 @@ from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, PodSpec, PodStatus, Running, Terminated
+from pgherd.facts.pods import Container, ContainerState, ContainerStatus, Pod, PodSpec, PodStatus, Running, Terminated
 from pgherd.facts.shared_objects import Node, NodeSpec, Taint
+from pgherd.facts.store import LOCK_VERSION, Store, StoreKind
 from pgherd.facts.view import Condition
+from pgherd.plan.etcd_steps import ReleaseInEtcd
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
 
 RUNS = ContainerState(running=Running())
@@ -91,3 +93,23 @@ def test_a_node_that_is_reported_as_shut_down() -> None:
     assert steps(on_it("True"), STANDBY, taint=off) == [], "the pod still runs"
     assert steps(on_it("False"), STANDBY, taint="node.kubernetes.io/unreachable") == []
     assert steps(on_it("False"), STANDBY, taint=off, standbys="") == [], "rows could be lost"
+
+
+@pytest.mark.parametrize(("copy", "asked"), [({LOCK_VERSION: "41"}, [("41", ("10.0.0.1",))]), ({}, [])])
+def test_with_etcd_a_living_member_releases_the_copied_version(copy: dict[str, str], asked: list[object]) -> None:
+    """A lock without a version is left from the cluster's time in Kubernetes."""
+    spec = PodSpec(containers=(Container(name="postgres", store=Store(StoreKind.ETCD)),))
+    pods = [
+        Pod(
+            metadata=one.metadata,
+            spec=spec,
+            status=PodStatus(pod_ip=f"10.0.0.{ordinal}", container_statuses=one.status.container_statuses),
+        )
+        for ordinal, one in enumerate((pod("acid-a-0", RUNS, ENDED), STANDBY, pod("acid-a-2", ENDED)))
+    ]
+    children = {
+        "Pod": {one.metadata.name: one for one in pods},
+        "ConfigMap": {"acid-a-leader": record("leader", leader="acid-a-0", renewTime=BEFORE, **copy)},
+    }
+    planned = plan_dead_leader(Observed(Key("default", "acid-a"), None, None, children), fast=True)
+    assert [(step.version, step.addresses) if isinstance(step, ReleaseInEtcd) else step for step in planned] == asked

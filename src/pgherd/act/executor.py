@@ -13,6 +13,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 
 from pgherd.act import (
     certificates,
+    etcd,
     members,
     objects,
     operations,
@@ -34,6 +35,7 @@ from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.etcd_steps import DeleteWithKeys
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -151,7 +153,7 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
         case MakeCertificate():
             await certificates.make_certificate(clients.kube, step)
         case Delete():
-            await objects.delete(clients.kube, step)
+            await _delete(clients, patroni, step)
         case ForgetState():
             await objects.forget_state(clients.kube, step)
         case PatchObject():
@@ -184,6 +186,12 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await operations.run_for(clients, step, lambda inner: _run(inner, clients, target))
         case _:
             raise PgherdError(f"no executor for {type(step).__name__} ({step.describe()}); this is a bug in pgherd")
+
+
+async def _delete(clients: Clients, patroni: Members, step: Delete) -> None:
+    if isinstance(step, DeleteWithKeys):
+        await etcd.forget_keys(patroni, step)
+    await objects.delete(clients.kube, step)
 
 
 async def interrupt(clients: Clients, target: Target, step: Interruption) -> None:

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 
 from pgherd.act import objects
-from pgherd.errors import Conflict, PatroniError, PgherdError, Unreachable
+from pgherd.errors import Conflict, Fenced, PatroniError, PgherdError, Unreachable
 from pgherd.facts.upgrades import SCRIPT, read_report
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
@@ -78,6 +78,7 @@ setsid python3 "$program" {arguments} >>last_upgrade.log 2>&1 </dev/null &
 """
 HELD = 'touch "$PGHERD_POD_ROOT${PGROOT:-/home/postgres/pgdata/pgroot}/upgrade/held"'
 """Tells the pod that clients are paused (``pgherd_instance.upgrade.stop``)."""
+NAME_DATA = ("sh", "-c", 'exec "$PGHERD_POD_ROOT"/scripts/name_data.sh "$@"', "name-data")
 NOTHING = {"pgherd": None}
 """A no-op configuration patch, which makes a member read the DCS immediately."""
 READY_WITHIN, STOPS_WITHIN = 60.0, 10.0
@@ -166,12 +167,30 @@ async def exchange(
 async def name_data(kube: Kube, patroni: Members, step: NameData, gate: AbstractAsyncContextManager[None]) -> None:
     """Publish which data to use, with clients paused. Members are woken because they poll only every 10 s."""
     async with gate:
-        await objects.patch_object(kube, step)
+        await (objects.patch_object(kube, step) if step.writers is None else _name_in_etcd(kube, step))
         for address in step.addresses:
             with contextlib.suppress(PatroniError, Unreachable):
                 await patroni.at(address).patch_config(NOTHING)
         if step.addresses:
             await becomes_silent(patroni, step.addresses[0], STOPS_WITHIN)
+
+
+async def _name_in_etcd(kube: Kube, step: NameData) -> None:
+    """Try each pod in turn, and raise the last error."""
+    command = Command([*NAME_DATA, step.patch["metadata"]["annotations"]["initialize"]], CONTAINER, timeout=TIMEOUT)
+    failure = PgherdError(f"{step.describe()}: no member runs that could write to etcd")
+    for member in step.writers or ():
+        try:
+            done = await execute(kube, PODS.at(step.namespace, member), command)
+        except Fenced:
+            raise
+        except PgherdError as error:
+            failure = error
+            continue
+        if not done.exit_code:
+            return
+        failure = PgherdError(f"{step.describe()}: {done.stderr.decode('utf-8', 'replace').strip()[-300:]}")
+    raise failure
 
 
 async def recreate(kube: Kube, patroni: Members, step: RecreatePod, gate: AbstractAsyncContextManager[None]) -> None:

@@ -16,19 +16,37 @@ from typing import Any
 
 import msgspec
 
+from pgherd.act import etcd
+from pgherd.act.clients import Clients
 from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.report import Reporter
+from pgherd.desired.databases.rotation import NEXT_PASSWORD
 from pgherd.errors import Fenced, NotFound, PgherdError
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.secret import Secret
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue, work
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRESQLS, Resource, resource_of
+from pgherd.kube.resources import (
+    CONFIG_MAPS,
+    ENDPOINTS,
+    NODES,
+    PODS,
+    POSTGRESQLS,
+    SECRETS,
+    STATEFUL_SETS,
+    Resource,
+    resource_of,
+)
+from pgherd.patroni.client import Members
+from pgherd.patroni.login import api_password
+from pgherd.plan.etcd_steps import ReleaseInEtcd
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
 from pgherd.plan.steps import PatchObject
+from pgherd.planning.passes import session
 
 logger = logging.getLogger(__name__)
 
@@ -78,9 +96,25 @@ class DeadLeaders:
         observed = Observed(key, resource, None, children)
         for step in _steps(observed, resource, self.caches):
             self.reporter.announce(observed, step)
+            if isinstance(step, ReleaseInEtcd) and not await self._release_in_etcd(key, step):
+                continue
             with suppress(NotFound):
                 lock = resource_of(step.kind).at(step.namespace, step.name)
                 await self.kube.patch(lock, step.patch, version=step.resource_version, urgent=True)
+
+    async def _release_in_etcd(self, key: Key, step: ReleaseInEtcd) -> bool:
+        """Use connections of its own, because a pass may occupy those to the same members."""
+        async with session() as http:
+            Clients(self.kube, http).check_leadership()
+            return await etcd.release(Members(http, self._passwords(key)), step)
+
+    def _passwords(self, key: Key) -> tuple[Secret, ...]:
+        """Return the passwords for Patroni's API, from the superuser's Secret as the StatefulSet names it."""
+        statefulset = self.caches.get(STATEFUL_SETS, *key)
+        source = statefulset.variables.get("PGPASSWORD_SUPERUSER", {}).get("valueFrom", {}) if statefulset else {}
+        secret = self.caches.get(SECRETS, key.namespace, source.get("secretKeyRef", {}).get("name", ""))
+        passwords = map(secret.data.get, ("password", NEXT_PASSWORD)) if secret is not None else ()
+        return tuple(api_password(password) for password in passwords if password)
 
 
 def _steps(observed: Observed, resource: PostgresqlResource, caches: Caches) -> list[PatchObject]:

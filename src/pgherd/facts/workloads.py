@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 from msgspec.structs import force_setattr
 
@@ -49,11 +51,16 @@ class StatefulSet(View, frozen=True, kw_only=True):
     status: StatefulSetStatus = StatefulSetStatus()
 
     @property
+    def variables(self) -> dict[str, Any]:
+        """Name → entry of ``env`` in the template's database container."""
+        containers = (fields(self.spec.template).get("spec") or {}).get("containers") or ()
+        entries = (entry for one in containers if one.get("name") == "postgres" for entry in one.get("env") or ())
+        return {entry["name"]: entry for entry in entries}
+
+    @property
     def store(self) -> Store | None:
         """The store that new pods get."""
-        containers = (fields(self.spec.template).get("spec") or {}).get("containers") or ()
-        variables = (entry for one in containers if one.get("name") == "postgres" for entry in one.get("env") or ())
-        return store_in({entry["name"]: entry.get("value", "") for entry in variables})
+        return store_in({name: entry.get("value", "") for name, entry in self.variables.items()})
 
 
 class DeploymentSpec(Part, frozen=True, kw_only=True):

@@ -21,11 +21,14 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberStatus, PatroniCluster
 from pgherd.facts.pods import Pod
+from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
 from pgherd.patroni.client import PatroniClient
 
 TIMEOUT = 5.0
 """Seconds for one member to answer."""
+CUT_OFF_TIMEOUT = 0.5
+"""The same for a member that cannot reach etcd. An outage of etcd would otherwise occupy all workers."""
 STATUS_TIMEOUT = 2.0
 """Timeout for a member's own status. It is short, so that a hung member does not delay the pass."""
 
@@ -78,7 +81,8 @@ async def ask_members(
     reasons = []
     for pod in reachable:
         try:
-            view = await PatroniClient(http, pod.status.pod_ip, timeout=TIMEOUT).view()
+            timeout = CUT_OFF_TIMEOUT if STORE_ERROR in pod.metadata.annotations else TIMEOUT
+            view = await PatroniClient(http, pod.status.pod_ip, timeout=timeout).view()
             if view.scope in ("", scope):
                 return view
             # The address has been reused. Patroni before 3.3 reports no scope.

@@ -129,6 +129,14 @@ class PatroniClient:
         """Make the member read its local configuration again."""
         return await self._text("POST", "/reload")
 
+    async def release(self, leader: str, version: str) -> str:
+        """Free the lock of another member in etcd; 409 if it no longer has this version. Only pgherd's image can."""
+        return await self._text("POST", "/release", json={"leader": leader, "version": version})
+
+    async def forget(self) -> str:
+        """Make the member remove the cluster's keys from etcd if it is the last to stop. Only pgherd's image can."""
+        return await self._text("POST", "/forget")
+
     async def _object(self, method: str, path: str, *, json: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
         async with self._answer(method, path, json, self._timeout) as answer:
             try:

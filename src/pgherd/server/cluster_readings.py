@@ -1,7 +1,7 @@
 """Collects each cluster's metric values from the operator's memory, without any request.
 
 Replica lag is the difference between the WAL positions that Patroni writes to its pods. It is up to one ``loop_wait``
-old, as in ``patronictl list``, and unavailable if Patroni uses etcd.
+old, as in ``patronictl list``, and unavailable for Spilo with etcd.
 """
 
 from __future__ import annotations

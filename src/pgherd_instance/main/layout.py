@@ -39,6 +39,7 @@ SCRIPTS: Mapping[str, str] = {
     "walg_restore.sh": "from-archive",
     "postgres_backup.sh": "base-backup",
     "transfer.sh": "transfer",
+    "name_data.sh": "name-data",
 }
 RESTORE = "restore_command.sh"
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done

@@ -58,7 +58,7 @@ class General(OptionSection):
     """Version of etcd's API, 2 or 3. With 0, an existing cluster keeps its version. A new one gets 3, unless you give
     its pods `ETCD_*` variables. The two versions are separate stores.
     """
-    etcd_key_prefix: str = option("/pgherd", fallback=True)
+    etcd_key_prefix: str = option("/pgherd")
     """New clusters keep their keys below `PREFIX/NAMESPACE/UID/NAME`. Existing clusters keep their prefix."""
     etcd_ca_secret: str = option("")
     """Secret in each cluster's namespace whose `ca.crt` verifies etcd's certificate. Turns on TLS."""

@@ -112,7 +112,9 @@ class _Decoder:
         if "pattern" in node and isinstance(value, str) and not _compiled(node["pattern"]).search(value):
             self.fault(path, "does not match the accepted pattern", f"write something like {node['pattern']}", value)
         if "enum" in node and value not in node["enum"]:
-            self.fault(path, "is not one of the accepted values", f"use one of {', '.join(node['enum'])}", value)
+            self.fault(
+                path, "is not one of the accepted values", f"use one of {', '.join(map(str, node['enum']))}", value
+            )
         if "minimum" in node and value < node["minimum"]:
             self.fault(path, "is too small", f"use at least {node['minimum']}", value)
         if "maximum" in node and value > node["maximum"]:

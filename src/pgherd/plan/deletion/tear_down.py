@@ -40,6 +40,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.view import View
+from pgherd.plan.etcd_steps import DeleteWithKeys
 from pgherd.plan.operations import transfer
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
@@ -128,7 +129,7 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
         if views := members_of(group, observed, config):
             for kind, view in views:
                 if not view.metadata.deleting and not (kind == "Pod" and view.metadata.name in last):
-                    yield _delete(kind, view, group)
+                    yield _with_keys(observed, _delete(kind, view, group))
             yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)
             return
 
@@ -237,6 +238,15 @@ def _delete(kind: str, view: View, group: Group) -> Delete:
         propagation="Orphan" if group.orphan else "Background",
         destroys_data=group.destroys_data,
     )
+
+
+def _with_keys(observed: Observed, step: Delete) -> Delete:
+    """Let a running member on etcd take the cluster's keys with it, as Patroni's objects go with the cluster."""
+    member = next((one for one in observed.instances if step.kind == "Pod" and one.name == step.name), None)
+    store = observed.store_of(step.name)
+    if member is None or member.status is None or store is None or not store.is_etcd:
+        return step
+    return DeleteWithKeys(**vars(step), address=member.address)
 
 
 def _release(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:

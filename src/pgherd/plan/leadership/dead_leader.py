@@ -8,6 +8,8 @@ and the lock was not renewed after that. Both times come from that node's clock.
 resource version. A deleted pod or an unreachable node is no proof, but a node that is tainted as shut down
 is.
 
+With etcd, these objects are copies. A living member releases the lock itself, if it still has the copy's version.
+
 By default this requires synchronous replication, where only a standby with every commit can be promoted. With
 asynchronous replication the restarted container may have rows that the replicas lack, so the lock is left to expire
 unless the manifest sets ``fastFailover``.
@@ -21,7 +23,9 @@ from datetime import datetime, timedelta
 
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
+from pgherd.facts.store import LOCK_VERSION
 from pgherd.facts.view import View
+from pgherd.plan.etcd_steps import ReleaseInEtcd
 from pgherd.plan.steps import PatchObject
 
 POSTGRES = "postgres"
@@ -40,7 +44,7 @@ def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast
         if not proof or not _may_move(observed, holder, kind, fast=fast):
             continue
         freed: dict[str, object] = {"metadata": {"annotations": {"leader": None}}}
-        yield PatchObject(
+        step = PatchObject(
             reason=f"{proof}, so failover need not wait for its lock to expire",
             kind=kind,
             namespace=observed.key.namespace,
@@ -49,6 +53,14 @@ def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast
             what=f"release the leader lock of {holder}",
             resource_version=lock.metadata.resource_version,
         )
+        store = observed.store_of(holder)
+        if store is None or not store.is_etcd:
+            yield step
+        elif version := lock.metadata.annotations.get(LOCK_VERSION):
+            others = (pod for pod in observed.pods if pod.metadata.name != holder and pod.status.pod_ip)
+            addresses = tuple(pod.status.pod_ip for pod in others if _runs(observed, pod.metadata.name))
+            if addresses:
+                yield ReleaseInEtcd(**vars(step), leader=holder, version=version, addresses=addresses)
 
 
 def _proof_of_death(observed: Observed, holder: str, lock: View, shut_down: Container[str]) -> str:

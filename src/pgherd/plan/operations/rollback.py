@@ -134,5 +134,6 @@ def name_data(cluster: Cluster, operation: PostgresOperation, version: str, iden
         patch={"metadata": {"annotations": {"initialize": identifier}}},
         what="",
         version=version,
+        writers=tuple(one.name for one in members if one.running) if cluster.context.store.is_etcd else None,
         addresses=tuple(instance.address for instance in members if instance.running),
     )

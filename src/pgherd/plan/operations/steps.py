@@ -319,9 +319,11 @@ class NameData(PatchObject):
     """Set another system identifier in Patroni's store. The member that kept this data becomes the leader.
 
     All members switch to that data. ``addresses`` are the running members to notify, the leader first.
+    With etcd, the first of the ``writers`` (pods) that can do so writes the identifier. It also updates the copy.
     """
 
     version: str
+    writers: tuple[str, ...] | None = None
     addresses: tuple[str, ...] = ()
 
     @property
