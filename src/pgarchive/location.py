@@ -81,7 +81,7 @@ class Location:
     """``kind`` is ``file``, ``s3``, ``gs`` or ``azure``. ``bucket`` is Azure's container, and empty for ``file``.
 
     ``options`` are those of obstore's store of that kind, ``client`` those of its HTTP client. ``attributes`` go with
-    each object that is written.
+    each object that is written, and so do ``tags``.
     """
 
     kind: str
@@ -90,6 +90,7 @@ class Location:
     options: Mapping[str, str | bool] = field(default_factory=dict, repr=False)
     client: Mapping[str, str | bool] = field(default_factory=dict)
     attributes: Mapping[str, str] = field(default_factory=dict)
+    tags: Mapping[str, str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         return self.path if self.kind == "file" else f"{self.kind}://{self.bucket}/{self.path}"

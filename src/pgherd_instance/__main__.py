@@ -40,6 +40,7 @@ COMMANDS = {
     "postgres-log": "pgherd_instance.server.postgres_log:main",
     "read-archive": "pgherd_instance.archive.read_archive:main",
     "logical-backup": "pgherd_instance.dumps.logical_backup:main",
+    "ship-logs": "pgherd_instance.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",
     "slow": "pgherd_instance.sampler.slow:main",
     "transfer": "pgherd_instance.transfer.main:main",

@@ -28,14 +28,14 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Protocol
 
 from pgherd_instance import LOG_FORMAT, signals
 from pgherd_instance.main import children, reexec, termination_log, volume_lock, watchdog
 from pgherd_instance.main.backup_timer import BackupTimer, forget_attempt
-from pgherd_instance.main.helpers import Archiver, Checkpoint, Sampler, UpgradeHelper
+from pgherd_instance.main.helpers import LOG_ENVIRONMENT, Archiver, Checkpoint, Sampler, UpgradeHelper
 from pgherd_instance.server import postmaster
 from pgherd_instance.signals import STOP, bound_to_this
 
@@ -83,7 +83,7 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     versions = _versions(certificates)
     patroni = children.start(command, child, {watchdog.VARIABLE: str(deadline.file)}, deadline.file)
     helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child), Sampler(child))
-    status, gently = _wait(patroni.pid, certificates, versions, deadline, helpers)
+    status, gently = _wait(patroni.pid, certificates, versions, deadline, (*helpers, *_optional(child)))
     patroni.returncode = status
     _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)
     if gently or status == reexec.OTHER_DATA:
@@ -96,6 +96,15 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     if given and status in (reexec.OTHER_DATA, reexec.REQUESTED):
         reexec.start(given, other_data=status == reexec.OTHER_DATA)
     return 0 if gently and status in (0, 128 + signal.SIGTERM) else status or 1
+
+
+def _optional(begin: Callable[[], None]) -> list[Helper]:
+    """Return the helpers that most pods do not use, and need not keep in memory."""
+    if not (directory := os.environ.get(LOG_ENVIRONMENT)):
+        return []
+    from pgherd_instance.log_shipping.timer import LogTimer
+
+    return [LogTimer(Path(directory), begin)]
 
 
 def _wait(

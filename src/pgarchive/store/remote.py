@@ -57,7 +57,10 @@ class RemoteStore:
 
     def __init__(self, location: Location, patience: float = PATIENCE) -> None:
         self._name = str(location)
-        self._attributes = dict(location.attributes) or None
+        self._labels: dict[str, Any] = {
+            "attributes": dict(location.attributes) or None,
+            "tags": dict(location.tags) or None,
+        }
         self._patience = patience
         self._clients = Clients(location, patience)
         self._answered = False
@@ -94,7 +97,7 @@ class RemoteStore:
         options: dict[str, Any] = {"chunk_size": part, "max_concurrency": max(1, at_once // part)}
         try:
             with self._errors(name):
-                obstore.put(self._clients.parts, name, pieces, attributes=self._attributes, **options)
+                obstore.put(self._clients.parts, name, pieces, **self._labels, **options)
         except ArchiveError as error:
             if pieces.error is not None:
                 raise pieces.error from None
@@ -126,10 +129,10 @@ class RemoteStore:
         def put() -> None:
             nonlocal uncertain
             client = self._clients.upload
-            options = {"mode": mode, "attributes": self._attributes, "use_multipart": False}
+            options = {"mode": mode, **self._labels, "use_multipart": False}
             try:
                 with self._errors(name):
-                    obstore.put(client, name, content, **options)  # type: ignore[arg-type]
+                    obstore.put(client, name, content, **options)
             except AlreadyStored:
                 if not (uncertain and may_be_ours and self._is_equal(name, content)):
                     raise

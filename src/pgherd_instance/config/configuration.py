@@ -271,7 +271,6 @@ def _complete_bootstrap_hba(bootstrap: dict[str, Any], environment: Environment)
 # Spilo feature → (variables that request it, what happens instead).
 UNSUPPORTED: Mapping[str, tuple[str, str]] = {
     "pausing a clone at its recovery target": ("USE_PAUSE_AT_RECOVERY_TARGET", "the clone takes writes at once"),
-    "log shipping": ("LOG_S3_BUCKET", "the logs stay in the pod"),
     "running extra cron jobs": ("CRONTAB", "none of them runs"),
     "the pooler inside the pod": ("PGBOUNCER_CONFIGURATION", "it is not started"),
     "the AWS elastic address": ("EIP_ALLOCATION", "no address is attached"),

@@ -18,6 +18,7 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.extensions import combine
+from pgherd_instance.log_shipping import settings as log_settings
 from pgherd_instance.main import certificates, layout, pause, reexec, user, volume_lock
 from pgherd_instance.server import postmaster
 from pgherd_instance.upgrade import journal
@@ -134,5 +135,6 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
         **patroni_environment(environment, configured.bin_dir),
         **reexec.keep(environment.variables),
         **archive,
+        **log_settings.prepare(environment),
     }
     os.execve(sys.executable, [*supervisor, *watched], variables)

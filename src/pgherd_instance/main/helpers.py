@@ -23,6 +23,8 @@ logger = logging.getLogger(__name__)
 
 SOCKET = "PGHERD_ARCHIVER_SOCKET"
 """Variable with the archiver's socket. Unset without an archive."""
+LOG_ENVIRONMENT = "PGHERD_LOG_ENVIRONMENT"
+"""Variable that points to the directory with the variables of log shipping. Unset without a bucket for logs."""
 ARCHIVER_RESTART_INTERVAL = 30.0
 """Minimum number of seconds between two starts of the archiver."""
 

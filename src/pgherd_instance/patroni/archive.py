@@ -1,11 +1,12 @@
-"""Makes standbys keep WAL until it is archived, and adds the tags ``archive`` and ``copying``.
+"""Makes standbys keep WAL until it is archived, and adds the tags ``archive``, ``copying`` and ``logs``.
 
 With ``archive_mode = on``, a standby removes unarchived WAL, at the latest when it is promoted. WAL that a failed
 primary had not archived is then lost, and no restore can cross the gap. With ``always``, a standby also calls the
 archive command; its archiver normally leaves the upload to the primary (``pgarchive.archiver.standby``). The dynamic
 configuration still says ``on``, because members with other images may read it. ``off`` stays off.
 
-The tags come from :mod:`pgherd_instance.archive.archive_status` and :mod:`pgherd_instance.data.copy_progress`.
+The tags come from :mod:`pgherd_instance.archive.archive_status`, :mod:`pgherd_instance.data.copy_progress` and
+:mod:`pgherd_instance.log_shipping.report`.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from patroni.postgresql.config import ConfigHandler
 from pgherd_instance.archive import archive_status
 from pgherd_instance.data import copy_progress
 from pgherd_instance.main.backup_timer import VARIABLE
+from pgherd_instance.main.helpers import LOG_ENVIRONMENT
 
 
 def install() -> None:
@@ -48,6 +50,11 @@ def _add_tags() -> None:
         data = Path(self.state_handler.data_dir)
         facts = archive_status.read(data) if os.environ.get(VARIABLE) else {}
         own = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
+        if logs := os.environ.get(LOG_ENVIRONMENT):
+            # Imported on demand, because most pods ship no logs.
+            from pgherd_instance.log_shipping import report
+
+            own[report.TAG] = report.read(Path(logs))
         return {**tags(self), **{name: value for name, value in own.items() if value}}
 
     Ha.get_effective_tags = with_archive
