@@ -96,7 +96,7 @@ def test_a_node_that_is_reported_as_shut_down() -> None:
 
 
 @pytest.mark.parametrize(("copy", "asked"), [({LOCK_VERSION: "41"}, [("41", ("10.0.0.1",))]), ({}, [])])
-def test_with_etcd_a_living_member_releases_the_copied_version(copy: dict[str, str], asked: list[object]) -> None:
+def test_with_etcd_a_running_member_releases_the_copied_version(copy: dict[str, str], asked: list[object]) -> None:
     """A lock without a version is left from the cluster's time in Kubernetes."""
     spec = PodSpec(containers=(Container(name="postgres", store=Store(StoreKind.ETCD)),))
     pods = [

@@ -23,14 +23,15 @@ from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
 from pgherd.facts.config_and_storage import ASLEEP
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import COPY_OF, IN_CONFIG_MAPS, MOVING, Store, StoreKind
+from pgherd.facts.store import COPY_OF, IN_CONFIG_MAPS, MOVING, STORE_ERROR, Store, StoreKind
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import with_digest
 from pgherd.plan.configuration_change import Disruption, consequence
 from pgherd.plan.members.scaling import plan_scale
 from pgherd.plan.planner import plan_cluster
-from plan import worlds
+from pgherd.plan.status import StatusFacts, derive_status
+from plan import statuses, worlds
 from plan.worlds import LEADER, REPLICA, applied, checked, effects, lines, make_cluster
 
 ETCD: dict[str, Any] = {"etcd_host": "one:2379"}
@@ -236,3 +237,36 @@ def test_an_unusable_option_is_named(options: dict[str, Any]) -> None:
 
 def test_options_for_etcd_need_its_host() -> None:
     assert [fault.path for fault in notices(configuration(etcd_ca_secret="a"))] == ["etcd_ca_secret"]
+
+
+@pytest.mark.parametrize(("address", "reason"), [("10.0.0.0", "True PrimaryUp"), ("10.0.0.1", "False NoAddress")])
+def test_spilo_is_ready_only_if_it_has_written_the_endpoints(address: str, reason: str) -> None:
+    endpoints = {**child("Endpoints", "acid-demo"), "subsets": [{"addresses": [{"ip": address}]}]}
+    cluster = adopted([LEADER, REPLICA], extra=[endpoints])
+    status = derive_status(StatusFacts(cluster.observed, plan_cluster(cluster), 2), statuses.NOW)
+    assert statuses.told(status)["Ready"].startswith(reason)
+
+
+def test_a_primary_without_its_label_is_not_ready() -> None:
+    ready = statuses.conditions(LEADER.but(label="primary"), REPLICA, options=ETCD)["Ready"]
+    assert ready.startswith("False NoAddress: Service acid-demo does not lead to the primary acid-demo-0")
+
+
+@pytest.mark.parametrize(
+    ("annotations", "cause"), [({STORE_ERROR: "it refuses"}, "it refuses"), ({}, "Patroni cannot read")]
+)
+def test_an_outage_of_etcd_is_reported_and_disturbs_no_member(annotations: dict[str, str], cause: str) -> None:
+    members = [one.but(annotations=annotations, flagged=True) for one in (LEADER, REPLICA)]
+    told = statuses.conditions(*members, options=ETCD, patroni="no answer")
+    assert told["Ready"].startswith("True")
+    assert told["Degraded"].startswith(
+        f"True StoreUnreachable: etcd at one:2379 (API version 3) is unreachable from acid-demo-0, acid-demo-1: {cause}"
+    )
+    assert effects(worlds.plan(members, options=ETCD, patroni="no answer"), *worlds.MEMBERS) == []
+
+
+@pytest.mark.parametrize(("label", "steps"), [("", 1), ("master", 0)])
+def test_a_pod_that_never_reached_etcd_gets_the_corrected_address(label: str, steps: int) -> None:
+    """A primary in failsafe mode can miss a request, but it has its label."""
+    waiting = worlds.One(role="", label=label, template=worlds.PREVIOUS, annotations={STORE_ERROR: "it refuses"})
+    assert len(effects(worlds.plan([waiting], options=ETCD, patroni="no answer"), "rolling update")) == steps

@@ -81,6 +81,7 @@ class Reason(StrEnum):
     WARNINGS = "Warnings"
     PRIMARY_UP = "PrimaryUp"
     NO_PRIMARY = "NoPrimary"
+    NO_ADDRESS = "NoAddress"
     OBJECT_MISSING = "ObjectMissing"
     NO_INSTANCES = "NoInstances"
     HIBERNATED = "Hibernated"
@@ -94,6 +95,7 @@ class Reason(StrEnum):
     STEP_FAILED = "StepFailed"
     MEMBERS_UNHEALTHY = "MembersUnhealthy"
     POOLERS_UNHEALTHY = "PoolersUnhealthy"
+    STORE_UNREACHABLE = "StoreUnreachable"
     AUTOMATIC = "Automatic"
     MAINTENANCE_MODE = "MaintenanceMode"
     REPLICAS_SERVE = "ReplicasServe"
@@ -136,6 +138,7 @@ NEEDS_ACTION = frozenset(
         Reason.INVALID,
         Reason.STEP_FAILED,
         Reason.NO_PRIMARY,
+        Reason.NO_ADDRESS,
         Reason.OBJECT_MISSING,
         Reason.NOT_YET_HANDLED,
         Reason.VERSION_PAST_END_OF_LIFE,
@@ -148,6 +151,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
     ConditionType.READY: {
         Reason.PRIMARY_UP: "a member accepts writes or is the standby leader",
         Reason.NO_PRIMARY: "no member accepts writes or is the standby leader",
+        Reason.NO_ADDRESS: "a member accepts writes, but the primary Service does not lead to it",
         Reason.OBJECT_MISSING: "no pod runs, because the manifest names an object that does not exist",
         Reason.READ_ONLY: "the primary's volume is nearly full, so the database is read-only",
         Reason.NO_INSTANCES: "the manifest asks for no members",
@@ -167,6 +171,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.STEP_FAILED: "a step of the last pass failed and will be retried",
         Reason.MEMBERS_UNHEALTHY: "members are missing or do not follow the primary",
         Reason.POOLERS_UNHEALTHY: "pods of a connection pooler do not run",
+        Reason.STORE_UNREACHABLE: "members cannot use etcd; the message says why",
         Reason.UNKNOWN: "the members are unreachable",
         Reason.AS_WANTED: "all members are running and healthy",
     },

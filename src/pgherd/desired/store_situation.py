@@ -12,7 +12,7 @@ from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
-from pgherd.facts.store import MOVING, STORE_ERROR, Store
+from pgherd.facts.store import MOVING, Store
 
 
 def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
@@ -44,9 +44,7 @@ def _was_moved(observed: Observed) -> bool:
 
 def _is_unused(observed: Observed) -> bool:
     """True if no member has ever reached the store, so that a wrong address can be corrected."""
-    return never_started(observed) and all(
-        not one.running or STORE_ERROR in one.annotations for one in observed.instances
-    )
+    return never_started(observed) and all(not one.running or one.waits_for_store for one in observed.instances)
 
 
 def _obstacle(observed: Observed, ctx: Context) -> str:

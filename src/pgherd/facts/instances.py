@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
 from pgherd.facts.reads import CROSSED
 from pgherd.facts.resizes import RESIZE
+from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
@@ -89,6 +90,11 @@ class Instance:
             return f"{START_FAILURE}: {self.member.start_failure}"
         is_down = self.member is None or self.member.state in DOWN_STATES
         return self.exit_message if is_down and not self.trouble else ""
+
+    @property
+    def waits_for_store(self) -> bool:
+        """True if its Patroni has never reached etcd, and has therefore not started PostgreSQL."""
+        return STORE_ERROR in self.annotations and self.status is None and not self.role
 
     @property
     def is_leader(self) -> bool:

@@ -32,6 +32,7 @@ from pgherd.plan.plan import DerivedCondition, Plan, describe_blocked
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.slots import slot_conditions
+from pgherd.plan.store_status import store_outage, why_no_address
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
 Status = dict[str, Any]
@@ -190,7 +191,7 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
         lacking = "the standby cluster has no leader" if _is_standby(facts) else "no member accepts writes"
         if copying := _copying(facts):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
-        if causes := causes_of_all(observed):
+        if causes := store_outage(observed) or causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
             lacking += (
@@ -200,6 +201,8 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
         if observed.leader is not None and observed.leader.refuses_writes:
             lacking = f"{observed.leader.name} was promoted, but its server is still in recovery and refuses writes"
         return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking)
+    if no_address := why_no_address(observed, primary):
+        return DerivedCondition(kind, False, Reason.NO_ADDRESS, no_address)
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED
     pending = pending or any(isinstance(step, SqlStep) for step in facts.plan.steps)
     if pending and not facts.was_ready and not facts.created:
@@ -261,6 +264,8 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     kind = ConditionType.DEGRADED
     if facts.failures:
         return DerivedCondition(kind, True, Reason.STEP_FAILED, "; ".join(dict.fromkeys(facts.failures)))
+    if outage := store_outage(facts.observed):
+        return DerivedCondition(kind, True, Reason.STORE_UNREACHABLE, outage)
     unhealthy = [
         f"{instance.name}{'' if instance.is_healthy else ' is not healthy'} ({state(facts.observed, instance)})"
         for instance in facts.observed.instances

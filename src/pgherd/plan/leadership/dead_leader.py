@@ -8,7 +8,7 @@ and the lock was not renewed after that. Both times come from that node's clock.
 resource version. A deleted pod or an unreachable node is no proof, but a node that is tainted as shut down
 is.
 
-With etcd, these objects are copies. A living member releases the lock itself, if it still has the copy's version.
+With etcd, these objects are copies. A running member releases the lock itself, if it still has the copy's version.
 
 By default this requires synchronous replication, where only a standby with every commit can be promoted. With
 asynchronous replication the restarted container may have rows that the replicas lack, so the lock is left to expire

@@ -4,7 +4,7 @@ Invariant: a healthy pod is deleted only if all other members are healthy and ca
 the cluster is not scaling. At most one healthy copy is missing at a time, so a broken template costs one replica, never
 two (spec lifecycle W-10). A pod that is known to be unhealthy is deleted immediately unless another one is being
 recreated, so a corrected template unblocks a stuck rollout. While Patroni is unreachable, this applies only to pods
-whose PostgreSQL container is not running.
+whose PostgreSQL container is not running, or has never reached etcd.
 
 No pod is deleted before the StatefulSet controller has observed the new template, or while a Secret or another object
 that pods need is missing. A running pod is also kept while Patroni is paused, because Patroni would not start
@@ -103,7 +103,7 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
     for member in others:
         if member.terminating:
             return f"{member.name} is terminating"
-    if chosen.running:
+    if chosen.running and not chosen.waits_for_store:
         if isinstance(observed.patroni, Unknown):
             return f"the state of the members is {observed.patroni}"
         if observed.patroni.paused:
