@@ -270,3 +270,12 @@ def test_a_pod_that_never_reached_etcd_gets_the_corrected_address(label: str, st
     """A primary in failsafe mode can miss a request, but it has its label."""
     waiting = worlds.One(role="", label=label, template=worlds.PREVIOUS, annotations={STORE_ERROR: "it refuses"})
     assert len(effects(worlds.plan([waiting], options=ETCD, patroni="no answer"), "rolling update")) == steps
+
+
+@pytest.mark.parametrize(
+    ("image", "patroni", "warns"),
+    [("zalando/spilo-18", "", True), ("zalando/spilo-15", "3.0.1", False), ("pgherd/postgres", "", False)],
+)
+def test_spilo_with_patroni_4_gets_a_warning(image: str, patroni: str, warns: bool) -> None:
+    ctx = context(manifest(dockerImage=image), ETCD, patroni_version=patroni)
+    assert any(notice.reason == "SpiloWithEtcd" for notice in advice(ctx)) is warns

@@ -273,6 +273,13 @@ DEFAULT_DIFFERENCES: tuple[Difference, ...] = (
 
 BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
+        r"etcd_host",
+        "one host, API version 2, and keys by the cluster's name alone; a change reaches one pod at a time",
+        "several hosts; new clusters get API version 3, keys of their own and failsafe mode; a cluster with several "
+        "members keeps its store",
+        "clusters of one name would share a leader lock, and two stores elect two primaries",
+    ),
+    Difference(
         r"spec\.standby",
         "a changed, added or removed section changes the role of the running cluster at once",
         "the source is checked first: a standby is promoted once its source no longer accepts writes and all WAL has "

@@ -19,6 +19,7 @@ from pgherd.desired.pods.sidecars import sidecars
 from pgherd.desired.pods.statefulset import pod_template
 from pgherd.desired.pods.volumes import pod_volumes
 from pgherd.errors import Fault
+from pgherd.facts.members import patroni_major
 from pgherd.fields.paths import shown
 
 BUFFERS_AT_LEAST_LIMIT = 32 * 2**20
@@ -127,6 +128,12 @@ def placement(ctx: Context) -> Iterator[Notice]:
 def store(ctx: Context) -> Iterator[Notice]:
     if ctx.store_choice is not None and ctx.store_choice.refusal is not None:
         yield Notice("StoreKept", ctx.store_choice.refusal)
+    image = ctx.postgresql.spec.docker_image or ctx.config.docker_image
+    is_spilo = image.rpartition("/")[2].startswith("spilo")
+    if ctx.store.is_etcd and is_spilo and not 0 < patroni_major(ctx.patroni_version) < 4:
+        path = "spec.dockerImage" if ctx.postgresql.spec.docker_image else "configuration.docker_image"
+        problem = "is Spilo, which with etcd and Patroni 4 leaves the primary Service without an address"
+        yield Notice("SpiloWithEtcd", Fault(path, problem, "use pgherd's image", shown(image)))
     if ctx.store.is_etcd and not failsafe_mode(ctx):
         problem = "is off, so the primary stops accepting writes while etcd is unreachable"
         yield Notice("FailsafeOff", Fault("spec.patroni.failsafe_mode", problem, "set it to true"))
