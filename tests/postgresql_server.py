@@ -13,7 +13,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from localkube.node.packages import ensure_postgresql
+import pytest
+
+from localkube.node.installation import PackageError
+from localkube.node.packages import PREVIEWS, ensure_postgresql
 from pgherd.facts.secret import Secret
 from pgherd.postgres.connection import Address
 from scratch import scratch_folder
@@ -27,7 +30,13 @@ def binaries(major: int) -> Path:
     """``bin`` and ``lib`` of a major, downloaded once per machine and user, or from ``$POSTGRESQL_<major>``."""
     if installed := os.environ.get(f"POSTGRESQL_{major}"):
         return Path(installed)
-    return ensure_postgresql(major, package_cache())
+    try:
+        return ensure_postgresql(major, package_cache())
+    except PackageError as error:
+        if major not in PREVIEWS:
+            raise
+        # Previews cannot be pinned, so a release must not depend on them.
+        pytest.skip(str(error))
 
 
 def package_cache() -> Path:
