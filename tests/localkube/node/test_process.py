@@ -18,13 +18,13 @@ from typing import Any, TypeVar
 import pytest
 import yaml
 
+from api.scripts import program
 from local_machine import IMAGES
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
 from postgresql_server import free_port
 from scratch import disk_folder
 
-pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl: get one from kubernetes.io")
 T = TypeVar("T")
 POD = {
     "apiVersion": "v1",
@@ -48,7 +48,14 @@ class Running:
     services: list[Service]
 
     def kubectl(self, *words: str, stdin: str = "") -> str:
-        command = ["kubectl", "--kubeconfig", str(self.home / "kubeconfig"), "--cache-dir", str(self.home), *words]
+        command = [
+            program("kubectl"),
+            "--kubeconfig",
+            str(self.home / "kubeconfig"),
+            "--cache-dir",
+            str(self.home),
+            *words,
+        ]
         done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=120)
         if done.returncode:
             raise OSError(done.stderr)
