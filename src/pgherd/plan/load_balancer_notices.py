@@ -1,0 +1,25 @@
+"""Warns about a load balancer that its source ranges do not protect.
+
+kube-proxy ignores the ranges of the other IP family, and admits every client if none remains. Adding a range would
+lock out clients that connect today, so this is only a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pgherd.desired.advice.notice import Notice
+from pgherd.errors import Fault
+from pgherd.facts.observed import Observed
+from pgherd.facts.services import Service
+
+
+def load_balancer_notices(observed: Observed) -> Iterator[Notice]:
+    """Yield a notice for each load balancer with an IPv6 address and no IPv6 range."""
+    for name, service in sorted(observed.children.get("Service", {}).items()):
+        if not isinstance(service, Service) or service.spec.type != "LoadBalancer":
+            continue
+        if ":" in service.spec.cluster_ip and not any(":" in one for one in service.spec.load_balancer_source_ranges):
+            problem = f"has no IPv6 range, so the load balancer of Service {name} may admit every client"
+            fix = "add your clients' IPv6 ranges, or ::1/128 to admit none"
+            yield Notice("LoadBalancerOpen", Fault("spec.allowedSourceRanges", problem, fix=fix))
