@@ -32,6 +32,7 @@ from pgherd.plan.members.scaling import plan_scale
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from plan import statuses, worlds
+from plan.life import Life
 from plan.worlds import LEADER, REPLICA, applied, checked, effects, lines, make_cluster
 
 ETCD: dict[str, Any] = {"etcd_host": "one:2379"}
@@ -279,3 +280,17 @@ def test_a_pod_that_never_reached_etcd_gets_the_corrected_address(label: str, st
 def test_spilo_with_patroni_4_gets_a_warning(image: str, patroni: str, warns: bool) -> None:
     ctx = context(manifest(dockerImage=image), ETCD, patroni_version=patroni)
     assert any(notice.reason == "SpiloWithEtcd" for notice in advice(ctx)) is warns
+
+
+@pytest.mark.parametrize(("had", "options"), [({}, ETCD), (ETCD, {}), (ETCD, {"etcd_host": "two:2379"})])
+def test_the_forecast_follows_a_move_to_its_end(had: dict[str, Any], options: dict[str, Any]) -> None:
+    life = Life.begin(had)
+    life.settle()
+    before = life.world.observed.store
+    life.world.config = configuration(**options)
+    for members in (1, 2):
+        life.change(numberOfInstances=members)
+        life.settle()
+    observed = life.world.observed
+    assert observed.store != before
+    assert [observed.store_of(one.name) for one in observed.instances] == [observed.store] * 2

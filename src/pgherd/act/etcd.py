@@ -16,11 +16,12 @@ TIMEOUT = 3.0
 
 
 async def release(patroni: Members, step: ReleaseInEtcd) -> bool:
-    """Return True if the lock is free, and False if it has changed. Raise the last error if no member can tell.
+    """Return True if the lock is free, and False if it has changed or all members run Spilo.
 
-    All members are asked at once, because some may be on the node that took the leader with it.
+    All members are asked at once, because some may be on the leader's node. Raises the last error if none can tell.
     """
     failure: PatroniError | Unreachable = Unreachable(f"no member runs that could {step.describe()}")
+    unable = 0
     requests = [
         asyncio.create_task(patroni.at(address, TIMEOUT).release(step.leader, step.version))
         for address in step.addresses
@@ -30,7 +31,9 @@ async def release(patroni: Members, step: ReleaseInEtcd) -> bool:
             try:
                 await request
             except (PatroniError, Unreachable) as error:
-                if isinstance(error, PatroniError) and error.code == HTTPStatus.CONFLICT:
+                code = error.code if isinstance(error, PatroniError) else None
+                unable += code == HTTPStatus.NOT_IMPLEMENTED
+                if code == HTTPStatus.CONFLICT or unable == len(requests):
                     return False
                 failure = error
             else:

@@ -13,6 +13,7 @@ from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.standby_section import standby_change
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
+from pgherd.facts.store import COPY_OF
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast import databases
 from pgherd.forecast.objects import by_others
@@ -22,6 +23,17 @@ from pgherd.plan.members.restart_order import decreases
 from pgherd.plan.volumes.kept_data import is_initialized
 
 PRIMARY, REPLICA = "master", "replica"
+
+
+def members_copy(world: World) -> None:
+    """Let a leader in etcd take over Patroni's ConfigMaps as copies, such as those from before a move."""
+    observed, (namespace, name) = world.observed, world.observed.key
+    store = observed.store_of(observed.leader.name) if observed.leader is not None else None
+    if store is None or not store.is_etcd:
+        return
+    for view in filter(None, (observed.child("ConfigMap", f"{name}-{part}") for part in ("config", "leader", "sync"))):
+        if COPY_OF not in (annotations := view.metadata.annotations):
+            world.put("ConfigMap", by_others("ConfigMap", view.metadata.name, namespace, {**annotations, COPY_OF: "/"}))
 
 
 def members_join(world: World) -> None:

@@ -5,7 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pgherd.facts.unknown import Unknown
-from pgherd.forecast.members import members_elect, members_follow, members_join, members_load_configuration
+from pgherd.forecast.members import (
+    members_copy,
+    members_elect,
+    members_follow,
+    members_join,
+    members_load_configuration,
+)
 from pgherd.forecast.pods import controllers_observe, pods_end, pods_start, statefulset_scales
 from pgherd.forecast.world import World
 
@@ -16,6 +22,7 @@ TRANSITIONS: tuple[Callable[[World], None], ...] = (
     pods_end,
     members_join,
     members_elect,
+    members_copy,
     members_follow,
     members_load_configuration,
 )
