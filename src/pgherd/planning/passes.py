@@ -47,8 +47,8 @@ from pgherd.plan.comparison.held_extensions import removed_extensions
 from pgherd.plan.context import build_context
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.image_notices import image_notices
-from pgherd.plan.load_balancer_notices import load_balancer_notices
 from pgherd.plan.leadership.cluster_role import role_change
+from pgherd.plan.load_balancer_notices import load_balancer_notices
 from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan
