@@ -28,6 +28,7 @@ def absent(directory: Path) -> list[str]:
 
 def download() -> Path:
     """Fetch the binaries unless they are cached. This needs ``.venv``, unlike the other scripts here."""
+    print("kubernetes: fetching the binaries of Kubernetes, unless they are cached", flush=True)
     try:
         subprocess.run(["hack/environment.sh", "runtime"], cwd=ROOT, check=True)
         server = subprocess.check_output(

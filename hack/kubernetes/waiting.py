@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import time
 from collections.abc import Callable
 from typing import TypeVar
@@ -12,14 +13,19 @@ from layout import HOME, MACHINES, Unable
 
 PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "300"))
 """The deadline in seconds."""
+QUIET = 3.0
+"""Seconds after which a wait is announced, and then repeated at doubling intervals."""
 Answer = TypeVar("Answer")
 
 
 def wait(check: Callable[[], Answer | None], what: str) -> Answer:
     """Return the first true result. After PATIENCE, raise Unable with the last result and crashing components."""
-    end = time.monotonic() + PATIENCE
+    begin, quiet = time.monotonic(), QUIET
     last: object = None
-    while time.monotonic() < end:
+    while (waited := time.monotonic() - begin) < PATIENCE:
+        if waited >= quiet:
+            print(f"kubernetes: waiting for {what} ({waited:.0f} s)", file=sys.stderr, flush=True)
+            quiet = 2 * waited
         try:
             last = answer = check()
         except UNREACHABLE as error:
