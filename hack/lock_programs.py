@@ -26,6 +26,9 @@ MACHINES = {"x86_64": "linux-64", "aarch64": "linux-aarch64"}
 FILES = {
     # docs/develop/decisions/020-programs.md says why not 14 to 16, and when 17 can follow.
     "src/localkube/node/programs.json": {
+        # Its builds expect the time zones in tzcode, which no longer has them.
+        "postgresql 12": "postgresql=12 tzdata",
+        "postgresql 13": "postgresql=13",
         "postgresql 18": "postgresql=18",
         "patchelf": "patchelf",
         "etcd": "etcd",

@@ -7,7 +7,7 @@
 # EARLIER_IMAGE names a database image whose TimescaleDB libraries the new one keeps.
 # Each image is also saved as build/images/NAME.tar, for machines without a registry, and is loaded into a running
 # cluster of `make kubernetes`. With buildah, mmdebstrap creates a missing base image locally, so the build needs only
-# the Debian and Python package indexes.
+# the Debian and Python package indexes, and conda-forge (or CONDA_CHANNEL_ALIAS) for the wheels' 12 and 13.
 set -eu
 cd "$(dirname "$0")/.."
 fail() { printf 'images: %s\n' "$*" >&2; exit 1; }
@@ -18,9 +18,7 @@ install() {
         fail "missing here: $*. To fix: apt-get install $* (Debian)"
     fi
     echo "images: installing $* with apt-get"
-    get="apt-get install --yes --quiet --no-install-recommends $*"
-    DEBIAN_FRONTEND=noninteractive sh -c "$get || { apt-get update --quiet && $get; }" >/dev/null ||
-        fail "apt-get could not install $*"
+    hack/apt_install.sh "$@" || fail "apt-get could not install $*"
 }
 
 tool=${IMAGE_BUILDER:-}
@@ -61,7 +59,8 @@ mkdir -p build/images
 
 # The build needs the same private CA or mirror as this machine's pip.
 access=$(mktemp -d build/images/access.XXXXXX)
-trap 'rm -rf "$access"' EXIT
+unfinished=$access.tar
+trap 'rm -rf "$access" "$unfinished"' EXIT
 if [ "$tool" != docker ] && { [ -n "${PIP_CERT:-}" ] || [ -f /etc/pip.conf ]; }; then
     sed '/^cert *=/d' /etc/pip.conf 2>/dev/null > "$access/pip.conf" || echo '[global]' > "$access/pip.conf"
     grep -q '^\[global\]' "$access/pip.conf" || sed -i '1i [global]' "$access/pip.conf"
@@ -89,7 +88,7 @@ fi
 build() {
     case $tool in
         # crun rejects hybrid cgroups, and a build needs no isolation from its host.
-        buildah) buildah build --quiet --layers --isolation "${BUILDAH_ISOLATION:-chroot}" "$@" . >/dev/null ;;
+        buildah) buildah build --layers --isolation "${BUILDAH_ISOLATION:-chroot}" "$@" . ;;
         *) "$tool" build "$@" . ;;
     esac
 }
@@ -100,6 +99,10 @@ for name in "$@"; do
     [ -z "$source" ] || [ "$source" = wheels ] || suffix=-$source
     # Debian ships only one major version.
     [ "$source" != debian ] || MAJORS=${MAJORS:-17}
+    if [ "$name ${source:-wheels} $architecture" = 'postgres wheels arm64' ] && [ -z "${MAJORS:-}" ]; then
+        echo "images: leaving out PostgreSQL 12 and 13. For arm64, they need POSTGRESQL_SOURCE=pgdg."
+        MAJORS='14 15 16 17 18'
+    fi
     [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || suffix=$suffix-preview
     suffix=$suffix$foreign
     tag=$registry/pgherd/$name:$version$suffix
@@ -114,13 +117,16 @@ for name in "$@"; do
     [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || set -- --build-arg "PREVIEWS=$PREVIEWS" "$@"
     [ -z "${mounted:-}" ] || set -- "$mounted" --build-arg PIP_CONFIG_FILE=/access/pip.conf "$@"
     [ "$name" != postgres ] || [ -z "${MAJORS:-}" ] || set -- --build-arg "MAJORS=$MAJORS" "$@"
+    if [ "$name" = postgres ]; then
+        [ -z "${mounted:-}" ] || set -- --build-arg REQUESTS_CA_BUNDLE=/access/authorities.crt "$@"
+        [ -z "${CONDA_CHANNEL_ALIAS:-}" ] || set -- --build-arg "CONDA_CHANNEL_ALIAS=$CONDA_CHANNEL_ALIAS" "$@"
+    fi
     [ -z "$source" ] || set -- --build-arg "POSTGRESQL_SOURCE=$source" "$@"
     if [ "$source" = pgdg ]; then
         key=$(cat "${PGDG_KEY:-/dev/null}") || fail "PGDG_KEY=$PGDG_KEY is not readable. Name a file with an armored key."
         set -- --build-arg "PGDG_MIRROR=${PGDG_MIRROR:-}" --build-arg "PGDG_KEY=$key" "$@"
     fi
     echo "images: building $tag with $tool"
-    rm -f "$archive"
     build "$@"
     if [ "$name" = postgres ] && [ -n "${EARLIER_IMAGE:-}" ]; then
         set -- --build-arg "IMAGE=$tag" --build-arg "EARLIER_IMAGE=$EARLIER_IMAGE" -t "$tag" \
@@ -129,10 +135,12 @@ for name in "$@"; do
         [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
         build "$@"
     fi
+    echo "images: saving $archive"
     case $tool in
-        buildah) buildah push --quiet "$tag" "docker-archive:$archive:$tag" ;;
-        *) "$tool" save -o "$archive" "$tag" ;;
+        buildah) buildah push --quiet "$tag" "docker-archive:$unfinished:$tag" ;;
+        *) "$tool" save -o "$unfinished" "$tag" ;;
     esac
+    mv "$unfinished" "$archive"
     printf 'images: %s, %s MB unpacked, %s MB compressed\n' "$tag" $(($(stat -c %s "$archive") / 1000000)) \
         $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000))
     if [ -z "$foreign" ] && [ "$(id -u)" = 0 ] && python3 hack/kubernetes status | grep '^node-1.* process' >/dev/null; then

@@ -182,7 +182,10 @@ def _account(
 def _images() -> dict[str, Any]:
     """Return the images of ``pgherd up``, plus common tools for use in pods."""
     patronictl = {"programs": {"patronictl": ["{python}", "-c", "from patroni.ctl import ctl; ctl()"]}}
-    return merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
+    images = merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
+    whole = images[local_home.IMAGE]
+    smaller = {**whole, "packages": [{**package, "lacks": [13]} for package in whole["packages"]]}
+    return {**images, f"{local_home.IMAGE}:without-13": smaller}
 
 
 def _end_leftovers(home: Path) -> None:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import yaml
 
-from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS, PREVIEW_VERSIONS
+from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from project import (
     CHART,
     OUTPUT,
@@ -40,7 +40,8 @@ NATIVE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platfor
 
 def settings() -> dict[str, str]:
     """Return the variables for images/build.sh. The environment overrides those of a real release."""
-    majors = [one for one in POSTGRES_VERSIONS if one not in END_OF_LIFE_VERSIONS + PREVIEW_VERSIONS]
+    # A version past its end of life stays: its clusters get this image too, and need it for their upgrade.
+    majors = [one for one in POSTGRES_VERSIONS if one not in PREVIEW_VERSIONS]
     release = {
         "POSTGRESQL_SOURCE": "pgdg",
         "MAJORS": " ".join(majors),
@@ -96,9 +97,9 @@ def build(*names: str) -> None:
     for image in selected(names):
         variables = settings() | ({} if image.suffix else {"PREVIEWS": ""})
         architecture = variables["ARCHITECTURE"]
+        run(ROOT / "images/build.sh", image.name, IMAGE_BUILDER="buildah", **variables)
         for previous in ARCHIVES.glob(image.file(architecture, "*").name):
             previous.unlink()
-        run(ROOT / "images/build.sh", image.name, IMAGE_BUILDER="buildah", **variables)
         shutil.move(ROOT / f"build/images/{image.name}{image.built}.tar", image.file(architecture, "tar"))
         container = read("buildah", "from", "--pull-never", image.local)
         try:

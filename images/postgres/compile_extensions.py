@@ -3,7 +3,7 @@
     compile_extensions.py FILE MAJOR...
 
 If the mirror lacks a source archive, that extension is skipped with a message. A compile error fails the build.
-``FILE`` receives the list of sources for the bill of materials.
+The sources are added to ``FILE``, for the bill of materials.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from sources import RELEASES, SOURCES, TOOLS, Source
 
 WHEELS = Path("/wheels")
 WORK = Path("/build/extensions")
+OWN_TOOLS = ("CC=gcc", "LD=ld", "AR=ar", "AWK=awk", "BISON=bison", "FLEX=flex", "PERL=perl")
 
 
 def install(majors: list[int]) -> Iterator[dict[str, object]]:
@@ -33,6 +34,7 @@ def install(majors: list[int]) -> Iterator[dict[str, object]]:
     for source in SOURCES:
         desired = [major for major in majors if major in source.majors]
         if desired and (tree := download(source)):
+            say(f"compiling {source.name} {source.version} for PostgreSQL {', '.join(map(str, desired))}")
             for major in desired:
                 compile_for(WHEELS / str(major), source, tree)
             yield origin(source, desired)
@@ -74,8 +76,8 @@ def compile_for(installation: Path, source: Source, tree: Path, *install_options
         build("cmake", "-S", str(folder.parent), "-B", str(folder), *settings)
         make: tuple[str, ...] = ("make", "-C", str(folder))
     else:
-        # The wheels' RPATH points to the machine that built them. Ours is set later.
-        options = (f"PG_CONFIG={program}", "USE_PGXS=1", "with_llvm=no", "rpath=", *source.options)
+        # The RPATH and conda-forge's tools are those of the machine that built PostgreSQL. Our RPATH is set later.
+        options = (f"PG_CONFIG={program}", "USE_PGXS=1", "with_llvm=no", "rpath=", *OWN_TOOLS, *source.options)
         make = ("make", "-C", str(folder), *options)
     build(*make, "-j2")
     build(*make, "install", *install_options)
@@ -91,5 +93,6 @@ def build(*command: str) -> None:
 
 if __name__ == "__main__":
     os.umask(0o022)
-    used = list(install([int(major) for major in sys.argv[2:]]))
-    Path(sys.argv[1]).write_text(json.dumps(used, indent=1) + "\n")
+    file = Path(sys.argv[1])
+    used = [*json.loads(file.read_text()), *install([int(major) for major in sys.argv[2:]])]
+    file.write_text(json.dumps(used, indent=1) + "\n")

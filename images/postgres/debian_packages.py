@@ -104,7 +104,7 @@ def chosen(major: str, known: set[str], *, preview: bool = False) -> list[str]:
     desired = extensions.packages(major)
     lacking = sorted(name for name, package in desired.items() if package not in known)
     required = [desired[name] for name in lacking if name in extensions.REQUIRED and not compiles(name, major)]
-    if required and not preview:
+    if required and not preview and int(major) >= extensions.REQUIRED_SINCE:
         raise SourceError(f"MAJORS: this archive has no {', '.join(required)}; omit {major}, or list it in PREVIEWS")
     if lacking:
         sys.stderr.write(f"PostgreSQL {major}: no package for {', '.join(lacking)}\n")

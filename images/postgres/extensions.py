@@ -55,6 +55,9 @@ DESIRED = (*PACKAGES, *LANGUAGES)
 REQUIRED = ("hypopg", "pg_cron", "pg_repack", "pgaudit", "postgis", "timescaledb", "vector")
 """A build from distribution packages fails unless every major version has these. Previews are exempt."""
 
+REQUIRED_SINCE = 14
+"""Older versions get those extensions that are still packaged. Do not raise it: running clusters would lose some."""
+
 COMPILED: Mapping[str, tuple[int, ...]] = {"timescaledb": (14, 15, 16, 17)}
 """Required extension → the major versions for which its pinned source is compiled if there is no package.
 

@@ -1,4 +1,4 @@
-"""Sources of the extensions for PostgreSQL installed from wheels.
+"""Sources of the extensions for PostgreSQL installed from wheels or conda-forge.
 
 A Debian release's binary packages work with the wheel of the same major version. No distribution changes the relevant
 build options, and the server rejects an incompatible library. For other versions, extensions are compiled against the
@@ -11,7 +11,8 @@ from dataclasses import dataclass
 
 RELEASES = {15: "bookworm", 17: "trixie", 18: "forky"}
 """Major version → the Debian release that ships it. Forky is not stable yet, so its packages vary between builds."""
-OLDER = (14, 15, 16)
+OLDER = (12, 13, 14, 15, 16)
+SINCE_13, SINCE_14 = OLDER[1:], OLDER[2:]
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,7 @@ SOURCES = (
     Source("extra_window_functions", "extra-window-functions", "trixie", "1.0", DIGESTS["extra_window_functions"]),
     Source("first_last_agg", "first-last-agg", "trixie", "0.1.4-4-gd63ea3b", DIGESTS["first_last_agg"], (*OLDER, 18)),
     Source("pg_dirtyread", "pg-dirtyread", "trixie", "2.7", DIGESTS["pg_dirtyread"]),
-    Source("pg_partman", "pg-partman", "trixie", "5.2.4", DIGESTS["pg_partman"]),
+    Source("pg_partman", "pg-partman", "trixie", "5.2.4", DIGESTS["pg_partman"], SINCE_14),
     Source("pg_permissions", "pg-permissions", "trixie", "1.3", DIGESTS["pg_permissions"]),
     Source("pg_repack", "pg-repack", "forky", "1.5.3", DIGESTS["pg_repack"]),
     # CVE-2023-39417.
@@ -72,12 +73,12 @@ SOURCES = (
     Source("pgq_node", "pgq-node", "trixie", "3.5", DIGESTS["pgq_node"]),
     Source("plprofiler", "plprofiler", "trixie", "4.2.5", DIGESTS["plprofiler"]),
     Source("plproxy", "postgresql-plproxy", "trixie", "2.11.0", DIGESTS["plproxy"]),
-    Source("set_user", "postgresql-set-user", "forky", "4.2.0", DIGESTS["set_user"]),
+    Source("set_user", "postgresql-set-user", "forky", "4.2.0", DIGESTS["set_user"], SINCE_13),
     # The default optimizes for the build machine's CPU.
-    Source("vector", "pgvector", "trixie", "0.8.0", DIGESTS["vector"], options=("OPTFLAGS=",)),
+    Source("vector", "pgvector", "trixie", "0.8.0", DIGESTS["vector"], SINCE_13, options=("OPTFLAGS=",)),
     Source("pllua", "postgresql-pllua", "trixie", "2.0.12", DIGESTS["pllua"], options=LUA),
     # The Apache-licensed edition, as in Spilo, without telemetry.
-    Source("timescaledb", "timescaledb", "trixie", "2.19.3+dfsg", DIGESTS["timescaledb"], cmake=TIMESCALE),
+    Source("timescaledb", "timescaledb", "trixie", "2.19.3+dfsg", DIGESTS["timescaledb"], SINCE_14, cmake=TIMESCALE),
 )
 TOOLS = (
     "bison", "cmake", "dpkg-dev", "flex", "gcc", "libc6-dev", "libkrb5-dev", "liblua5.3-dev", "liblz4-dev",

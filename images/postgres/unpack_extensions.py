@@ -11,6 +11,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -40,10 +41,12 @@ def packages_for(major: int) -> Iterator[str]:
     folder.mkdir(parents=True)
     others = {source.extension for source in SOURCES if major in source.majors} | {*LEFT_OUT, *extensions.LANGUAGES}
     known = set(read("apt-cache", "pkgnames", f"postgresql-{major}-").split())
-    for name, package in extensions.packages(str(major)).items():
-        if name in others or package not in known:
-            continue
-        fetch(folder, "download", "-q", f"{package}/{release}")
+    desired = [one for name, one in extensions.packages(str(major)).items() if name not in others and one in known]
+    # One unknown name would cancel the whole download.
+    offered = in_release(release, desired)
+    say(f"unpacking {len(offered)} extension packages for PostgreSQL {major}")
+    fetch(folder, "download", "-q", *(f"{package}/{release}" for package in offered))
+    for package in desired:
         file = next(folder.glob(f"{package}_*.deb"), None)
         if file is None:
             say(f"left out: the archive has no {package} of {release}")
@@ -52,6 +55,12 @@ def packages_for(major: int) -> Iterator[str]:
         fields = read("dpkg-deb", "-f", str(file), "Version", "Architecture")
         version, architecture = re.findall(r"(?m)^\w+: (.*)$", fields)
         yield f"pkg:deb/debian/{package}@{quote(version)}?arch={architecture}"
+
+
+def in_release(release: str, packages: list[str]) -> list[str]:
+    """Return those packages that the Debian release has."""
+    listed = read("apt-cache", "madison", *packages) if packages else ""
+    return sorted(set(re.findall(rf"(?m)^\s*(\S+) \|.* {release}/\S+ \S+ Packages$", listed)))
 
 
 def unpack(major: int, file: Path) -> None:
@@ -75,11 +84,24 @@ def tidy(folder: Path) -> None:
     for pattern in NOT_NEEDED:
         for path in folder.glob(pattern):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
+    drop_unused_libraries(folder)
     libraries = [str(path) for path in folder.glob("lib/*.so") if not path.is_symlink()]
     run("strip", "--strip-unneeded", *libraries)
     run("patchelf", "--set-rpath", "$ORIGIN", *libraries)
     for name in extensions.PACKAGES:
         drop_old_upgrades(folder / "share/extension", name)
+
+
+def drop_unused_libraries(folder: Path) -> None:
+    """Remove the bundled libraries that no program or module loads. conda-forge's dependencies bring many."""
+    bundled = {path for path in folder.glob("lib/lib*.so*") if not path.name.startswith("libpq")}
+    users = {*folder.glob("bin/*"), *folder.glob("lib/*.so")} - bundled
+    environment = {**os.environ, "LD_LIBRARY_PATH": str(folder / "lib")}
+    # It fails if one of the programs is a script.
+    loaded = subprocess.run(["ldd", *users], capture_output=True, text=True, check=False, env=environment).stdout
+    used = {Path(path).resolve() for path in re.findall(r"=> (/\S+)", loaded)}
+    for path in [path for path in bundled if path.resolve() not in used]:
+        path.unlink()
 
 
 def drop_old_upgrades(folder: Path, name: str) -> None:

@@ -53,11 +53,13 @@ def postgresql(folder: Path) -> Iterator[Component]:
 
 
 def extensions(listed: str) -> Iterator[Component]:
-    """``listed`` is the output of ``compile_extensions.py`` and ``unpack_extensions.py``."""
+    """``listed`` is the output of ``install_postgresql.py``, ``compile_extensions.py`` and ``unpack_extensions.py``."""
+    users: dict[str, list[int]] = {}
     for one in json.loads(listed):
-        url = PackageURL.from_string(one["purl"])
-        majors = ", ".join(map(str, one["majors"]))
-        told = [Property(name="pgherd:postgresql", value=majors)]
+        users.setdefault(one["purl"], []).extend(one["majors"])
+    for text, majors in users.items():
+        url = PackageURL.from_string(text)
+        told = [Property(name="pgherd:postgresql", value=", ".join(map(str, majors)))]
         yield Component(name=url.name, version=url.version, purl=url, bom_ref=str(url), properties=told)
 
 

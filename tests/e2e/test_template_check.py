@@ -87,7 +87,8 @@ def test_the_only_member_keeps_running_with_an_option_that_its_image_refuses() -
 
 @pytest.mark.long  # tests/plan/test_no_data.py has the rules
 def test_a_cluster_that_never_started_can_be_corrected(new_cluster: Callable[[], Cluster]) -> None:
-    cluster = new_cluster().create(**ALONE | {"numberOfInstances": 2, "postgresql": {"version": "13"}})
+    wrong = {"numberOfInstances": 2, "postgresql": {"version": "13"}, "dockerImage": "pgherd/postgres:without-13"}
+    cluster = new_cluster().create(**ALONE | wrong)
     eventually(lambda: "13" in cluster.condition("Degraded").get("message", ""), "the status names the version")
     cluster.change(numberOfInstances=1, postgresql={"version": "18"})
     cluster.wait_settled(members=1)

@@ -18,6 +18,7 @@ import yaml
 from api.scripts import ROOT, program
 from desired.schemas import KUBERNETES_VERSIONS, schema_errors
 from pgherd import __version__
+from pgherd.api.types import END_OF_LIFE_VERSIONS
 
 Step = Callable[[str], ModuleType]
 CHANGELOG = "# Changelog\n\nIntroduction.\n\n## Unreleased\n\n* [New](docs/a.md#b), [c](https://example.org).\n\n"
@@ -73,12 +74,16 @@ def test_a_wrong_tag_or_copy_stops_the_release(step: Step, checkout: Path) -> No
         versions.check("", checkout)
 
 
+def test_a_release_keeps_the_versions_past_their_end_of_life(step: Step) -> None:
+    assert {"12", "13", "14"} <= set(END_OF_LIFE_VERSIONS) <= set(step("containers").settings()["MAJORS"].split())
+
+
 def test_a_final_version_moves_from_the_preview_to_the_regular_image(
     step: Step, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     containers = step("containers")
     monkeypatch.setattr(containers, "POSTGRES_VERSIONS", ("12", "18", "19"))
-    for previews, majors, last in ((("19",), "18", "postgres-preview"), ((), "18 19", "postgres")):
+    for previews, majors, last in ((("19",), "12 18", "postgres-preview"), ((), "12 18 19", "postgres")):
         monkeypatch.setattr(containers, "PREVIEW_VERSIONS", previews)
         assert containers.settings()["MAJORS"] == majors
         assert str(containers.selected()[-1]) == last

@@ -15,8 +15,10 @@ import pytest
 from images.containers import ROOT, Container
 from images.postgres_pods import ENTRYPOINT, RESTRICTED, Member, for_group, lives, majors, pod, sql
 from instance.api_server import ApiServer
-from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS, PREVIEW_VERSIONS
+from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 
+NOTHING_PROMISED = {"12", "13", *PREVIEW_VERSIONS}
+"""Versions that get only those extensions that are packaged for them."""
 LOGICAL = {"wal2json", "decoderbufs"}
 POST_INIT = ("/scripts/post_init.sh", "zalandos", "postgres")
 # Extensions that cannot be created: one for PostgreSQL 9.4 only, Debian's versioned names, and control files without a
@@ -24,7 +26,7 @@ POST_INIT = ("/scripts/post_init.sh", "zalandos", "postgres")
 NOBODYS = re.compile(r"pglogical_origin|.*-3|decoderbufs")
 
 
-@pytest.fixture(scope="module", params=[one for one in POSTGRES_VERSIONS if one not in END_OF_LIFE_VERSIONS])
+@pytest.fixture(scope="module", params=POSTGRES_VERSIONS)
 def server(
     request: pytest.FixtureRequest, api: ApiServer, postgres_root: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Container]:
@@ -117,12 +119,13 @@ def test_the_libraries_of_the_contract_are_preloaded_if_installed(server: Contai
 @pytest.fixture
 def owner(server: Container) -> Iterator[str]:
     """Create a database with its own owner of the same name."""
-    is_preview = sql(server, "SHOW server_version_num")[:2] in PREVIEW_VERSIONS
-    if is_preview and "pgextwlist" not in sql(server, "SHOW shared_preload_libraries"):
-        pytest.skip("pgextwlist is not packaged for this preview")
+    may_lack = sql(server, "SHOW server_version_num")[:2] in NOTHING_PROMISED
+    if may_lack and "pgextwlist" not in sql(server, "SHOW shared_preload_libraries"):
+        pytest.skip("pgextwlist is not packaged for this version")
     sql(server, "CREATE ROLE owner LOGIN", "CREATE DATABASE owner OWNER owner")
     yield "owner"
-    sql(server, "DROP DATABASE owner WITH (FORCE)", "DROP ROLE owner")
+    end = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'owner'"
+    sql(server, end, "DROP DATABASE owner", "DROP ROLE owner")
 
 
 def as_owner(container: Container, owner: str, *statements: str) -> str:
@@ -173,7 +176,7 @@ def test_the_documentation_matches_the_image(postgres_image: str, postgres_root:
     if postgres_image != "postgres":
         promised = set(re.findall(r"`(\w+)`", section.strip().partition("\n\n")[0].partition(":")[2].partition(".")[0]))
         assert {"postgis", "vector"} <= promised
-        for major in held.keys() - set(PREVIEW_VERSIONS):
+        for major in held.keys() - NOTHING_PROMISED:
             assert promised <= held[major]["extensions"].keys(), major
             assert "ICU" not in held[major]["built without"], major
         return

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import platform
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -12,8 +13,9 @@ from types import ModuleType
 import pytest
 
 from images.containers import ROOT
+from localkube.node.installation import PackageError
 from localkube.node.packages import MAJORS, PREVIEWS
-from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS
+from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 
 Recipe = Callable[[str], ModuleType]
 
@@ -44,6 +46,7 @@ def test_missing_packages_fail_the_build_or_are_reported(recipe: Recipe, capsys:
     assert set(packages.chosen("14", without_timescale)) == without_timescale, "it is compiled instead"
     with pytest.raises(packages.SourceError, match="has no postgresql-18-timescaledb; omit 18"):
         packages.chosen("18", {name.replace("14", "18") for name in without_timescale})
+    assert packages.chosen("13", {"postgresql-13"}) == ["postgresql-13"], "no extension is required for it"
     chosen = packages.chosen("17", known, preview=True)
     assert chosen == ["postgresql-17", "postgresql-17-jit", "postgresql-17-cron", "postgresql-plpython3-17"]
     assert "PostgreSQL 17: no package for bg_mon, decoderbufs" in capsys.readouterr().err
@@ -58,10 +61,11 @@ def test_an_unknown_source_is_refused(recipe: Recipe) -> None:
 
 
 def test_the_default_build_has_the_versions_that_run_locally() -> None:
-    maintained = [version for version in POSTGRES_VERSIONS if version not in END_OF_LIFE_VERSIONS]
+    final = [version for version in POSTGRES_VERSIONS if version not in PREVIEW_VERSIONS]
     recipe = (ROOT / "images/postgres/Containerfile").read_text()
-    assert f'ARG MAJORS="{" ".join(map(str, MAJORS))}"' in recipe
-    assert list(map(str, MAJORS + PREVIEWS)) == maintained
+    assert f'ARG MAJORS="{" ".join(final)}"' in recipe
+    if platform.machine() == "x86_64":
+        assert tuple(map(str, MAJORS + PREVIEWS)) == POSTGRES_VERSIONS
 
 
 def test_the_image_has_everything_that_its_programs_import() -> None:
@@ -101,6 +105,11 @@ def test_only_scripts_for_very_old_upgrades_are_removed(recipe: Recipe, tmp_path
         (tmp_path / name).touch()
     recipe("unpack_extensions").drop_old_upgrades(tmp_path, "thing")
     assert all((tmp_path / name).exists() for name in gone), "a new one is made through all of them"
+
+
+def test_a_version_without_a_build_names_the_fix(recipe: Recipe) -> None:
+    with pytest.raises(PackageError, match=r"no build of PostgreSQL 11 .* Omit 11"):
+        list(recipe("install_postgresql").install(11))
 
 
 def test_a_version_is_read_with_and_without_quotes(recipe: Recipe, tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tarfile
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -66,24 +66,39 @@ def locked(lock: Path, name: str) -> Program | None:
     return Program(name, entry["version"], entry["packages"]) if entry else None
 
 
+def locked_majors(lock: Path) -> list[int]:
+    """Return the major versions of PostgreSQL that the lock file has for this architecture."""
+    names = (name.split() for name, entries in json.loads(lock.read_text()).items() if platform.machine() in entries)
+    return [int(words[1]) for words in names if words[0] == "postgresql"]
+
+
 def install(program: Program, place: Path, progress: Progress = silent) -> Path:
     """Download the program into ``place`` unless it is already there. Blocks.
 
     :raises PackageError: a download failed or does not match the lock file.
     """
+    return install_once(place, lambda tree: unpack(program, tree, place, progress))
+
+
+def unpack(
+    program: Program, tree: Path, place: Path, progress: Progress = silent, omitted: Sequence[str] = NOT_NEEDED
+) -> dict[str, list[str]]:
+    """Download the program into ``tree``, to run at ``place``. Return the paths of each package's files.
+
+    :raises PackageError: a download failed or does not match the lock file.
+    """
     channel = address()
-
-    def fill(tree: Path) -> None:
-        progress(f"{program.name}: downloading", 0.05)
-        with ThreadPoolExecutor(DOWNLOADS) as pool:
-            work = [
-                pool.submit(_add, f"{channel}/{file}", digest, tree, place) for file, digest in program.packages.items()
-            ]
-            for number, package in enumerate(work, 1):
-                package.result()
-                progress(f"{program.name}: downloading", number / len(work))
-
-    return install_once(place, fill)
+    progress(f"{program.name}: downloading", 0.05)
+    paths = {}
+    with ThreadPoolExecutor(DOWNLOADS) as pool:
+        work = {
+            file: pool.submit(_add, f"{channel}/{file}", digest, tree, place, omitted)
+            for file, digest in program.packages.items()
+        }
+        for file, package in work.items():
+            paths[file] = package.result()
+            progress(f"{program.name}: downloading", len(paths) / len(work))
+    return paths
 
 
 def address() -> str:
@@ -119,10 +134,10 @@ def _settings() -> Iterator[Mapping[str, Any]]:
             yield settings
 
 
-def _add(url: str, digest: str, tree: Path, place: Path) -> None:
-    """Unpack one package into ``tree``, which will be at ``place``."""
+def _add(url: str, digest: str, tree: Path, place: Path, omitted: Sequence[str]) -> list[str]:
+    """Unpack one package into ``tree``, which will be at ``place``. Return the paths of its files."""
     content, metadata = _tars(url, _download(url, digest))
-    _unpack(content, tree)
+    _extract(content, tree, omitted)
     with tarfile.open(fileobj=io.BytesIO(metadata)) as info:
         described = info.extractfile("info/paths.json")
         assert described is not None
@@ -133,6 +148,7 @@ def _add(url: str, digest: str, tree: Path, place: Path) -> None:
             _settle(
                 path, file["prefix_placeholder"].encode(), str(place).encode(), binary=file["file_mode"] == "binary"
             )
+    return [file["_path"] for file in files]
 
 
 def _download(url: str, digest: str) -> bytes:
@@ -158,8 +174,8 @@ def _download(url: str, digest: str) -> bytes:
     return answer.content
 
 
-def _unpack(content: bytes, tree: Path) -> None:
-    left_out = [f"--exclude={pattern}" for pattern in NOT_NEEDED]
+def _extract(content: bytes, tree: Path, omitted: Sequence[str]) -> None:
+    left_out = [f"--exclude={pattern}" for pattern in omitted]
     command = ["tar", "-x", "--no-same-owner", "--anchored", "--wildcards", "--no-wildcards-match-slash", *left_out]
     with subprocess.Popen([*command, "-C", str(tree)], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as tar:
         _, problem = tar.communicate(content)

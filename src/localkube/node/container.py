@@ -205,6 +205,8 @@ class Container:
         """Download the packages that the container needs. The pod may be stopped in the meantime."""
         image = self._image()
         if major := image.postgresql_major(container_environment(self._context.volumes.sources, self.spec, {})):
+            if major in image.lacking_majors:
+                raise PackageError(f"the image {image.name} has no PostgreSQL {major}")
             await asyncio.to_thread(packages.ensure_postgresql, major, self._context.cache)
         if image.pgbouncer:
             await asyncio.to_thread(ensure_pgbouncer, self._context.cache)

@@ -10,6 +10,7 @@ The file given at start (``localkube serve --config programs.yaml``) says, per i
         packages:
         - kind: postgresql                   # appears as /usr/lib/postgresql/MAJOR; its bin directory is on the PATH
           major_from: {env: [PGVERSION], default: 18}  # the first variable of the container that is set
+          lacks: [12]                        # a container that asks for one of these versions does not start
         - kind: pgbouncer                    # appears as /usr/sbin/pgbouncer
         services: [PGHOST]                   # variables that name a service and get its address: there is no DNS
         hosts: [STANDBY_HOST]                # the same for variables that may also name a host of the world outside
@@ -38,6 +39,7 @@ class Image:
     major_variables: tuple[str, ...] = ()
     default_major: int = 0
     """0: the image brings no PostgreSQL."""
+    lacking_majors: tuple[int, ...] = ()
     pgbouncer: bool = False
     services: tuple[str, ...] = ()
     """Variables whose value, the name of a service, is replaced by its address."""
@@ -99,6 +101,7 @@ def _image(name: str, entry: Any) -> Image:
         programs={str(key): tuple(str(word) for word in argv) for key, argv in programs.items()},
         major_variables=variables,
         default_major=default,
+        lacking_majors=tuple(int(major) for major in packages.get("postgresql", {}).get("lacks") or []),
         pgbouncer="pgbouncer" in packages,
         services=tuple(str(variable) for variable in entry.get("services") or []),
         hosts=tuple(str(variable) for variable in entry.get("hosts") or []),

@@ -23,7 +23,7 @@ def silent(_what: str, _done: float) -> None:
     """Discard progress reports."""
 
 
-def install_once(place: Path, fill: Callable[[Path], None]) -> Path:
+def install_once(place: Path, fill: Callable[[Path], object]) -> Path:
     """Create ``place`` atomically if it is missing. ``fill`` populates an empty directory. Blocks."""
     if not place.is_dir():
         place.parent.mkdir(parents=True, exist_ok=True)

@@ -45,7 +45,7 @@ def test_programs_are_relocated() -> None:
     assert "--with-icu" in told
 
 
-@pytest.mark.parametrize("major", packages.MAJORS)
+@pytest.mark.parametrize("major", wheels.PINS)
 def test_no_older_minor_version_is_taken(major: int) -> None:
     """Data written by the wheel's server is never opened by a version that lacks its fixes."""
     if program := conda.locked(packages.LOCK, f"postgresql {major}"):
