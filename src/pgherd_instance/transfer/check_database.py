@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
@@ -128,9 +129,31 @@ def _of_extensions(link: Link) -> Iterator[Finding]:
     source, server = link.source, link.target.server
     available = {name for (name,) in server.rows("SELECT name FROM pg_available_extensions")}
     for (name,) in source.run(EXTENSIONS).fetchall():
-        if tables.is_transferred(name) and name not in (*available, *UNSUPPORTED):
-            drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
+        if not tables.is_transferred(name) or name in UNSUPPORTED:
+            continue
+        drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
+        if name not in available:
             yield Obstacle(f"{server} lacks the extension {name}", f"install it there, or {drop}")
+        elif not link.target.has_state() and (error := _refusal(link.target, name)):
+            reason = error.diag.message_primary or type(error).__name__
+            # dfmgr.c loads libraries. Other errors can depend on the database or on a concurrent session.
+            if error.diag.source_file == "dfmgr.c" or "shared_preload_libraries" in str(error):
+                problem = f"{server} cannot create the extension {name}: {reason}"
+                yield Obstacle(problem, f"install or preload its libraries there, or {drop}")
+            else:
+                yield f"the extension {name} could not be tried in {server}: {reason}"
+
+
+def _refusal(target: Database, extension: str) -> psycopg.Error | None:
+    """Create the extension and roll that back. A server also lists extensions whose library it cannot load."""
+    with target.server.connect(target.name if target.exists() else "") as session:
+        try:
+            with session.transaction(force_rollback=True):
+                session.execute("SET LOCAL search_path = public")
+                session.execute(sql.SQL("CREATE EXTENSION IF NOT EXISTS {} CASCADE").format(sql.Identifier(extension)))
+        except psycopg.Error as error:
+            return error
+    return None
 
 
 def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, int]) -> Iterator[Finding]:

@@ -10,6 +10,7 @@ import shutil
 import socket
 import subprocess
 import sys
+from collections import defaultdict
 from collections.abc import Iterator
 from importlib import metadata
 from pathlib import Path
@@ -43,11 +44,14 @@ def checks(home: Home, settings: LocalSettings, *, running: bool) -> Iterator[Ch
     yield _user(home)
 
 
-def require(home: Home, settings: LocalSettings, *, running: bool) -> None:
-    """Raise LocalError that lists every missing requirement with its fix."""
-    lacking = [check for check in checks(home, settings, running=running) if check.state is CheckState.MISSING]
-    if lacking:
-        raise LocalError("\n        ".join(f"{check.title}: {check.result}. To fix: {check.fix}" for check in lacking))
+def require(home: Home, settings: LocalSettings, *, running: bool) -> list[str]:
+    """Return the warnings with their fixes. Raises LocalError that lists every missing requirement with its fix."""
+    lines: dict[CheckState, list[str]] = defaultdict(list)
+    for check in checks(home, settings, running=running):
+        lines[check.state].append(f"{check.title}: {check.result}" + (f". To fix: {check.fix}" if check.fix else ""))
+    if lines[CheckState.MISSING]:
+        raise LocalError("\n        ".join(lines[CheckState.MISSING]))
+    return lines[CheckState.WARNING]
 
 
 def _python() -> Check:

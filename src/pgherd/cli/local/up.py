@@ -19,6 +19,7 @@ from pgherd.cli.local.home import Home, LocalSettings
 from pgherd.cli.local.manifest import first_cluster, majors
 from pgherd.cli.local.processes import last_line, running, services
 from pgherd.cli.local.progress import ProgressStep, Steps
+from pgherd.cli.output import note
 from pgherd.errors import LocalError
 
 
@@ -39,7 +40,9 @@ def up(directory: Path, options: UpOptions) -> None:
     manifest = options.manifest or first_cluster()
     steps = Steps()
     with steps.step("Checking this machine"):
-        machine.require(home, settings, running=running(home))
+        warnings = machine.require(home, settings, running=running(home))
+    for warning in warnings:
+        note(f"warning: {warning}", "yellow")
     try:
         home.prepare(settings)
         with steps.step("PostgreSQL programs", measured=True) as step:
