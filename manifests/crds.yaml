@@ -63,7 +63,7 @@ spec:
                     - '18'
                     - '19'
                     description: Major version, as a quoted string. A higher one starts the upgrade, within the maintenance
-                      windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past their
+                      windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 to 14 are past their
                       end of life.
                   parameters:
                     type: object

@@ -2,7 +2,7 @@
 
 Pure. A segment has pages, each with a header; the records go on from page to page as if there were none. A record
 begins at a multiple of eight bytes and says its length. Layout: PostgreSQL's ``xlogrecord.h``, ``xlog_internal.h`` and
-``xact.h``, unchanged from 14 to 18.
+``xact.h``, unchanged from 12 to 18.
 """
 
 from __future__ import annotations

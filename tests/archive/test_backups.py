@@ -46,7 +46,7 @@ def restored(source: Source, target: Target, database: Database, places: dict[st
     return choice
 
 
-@pytest.mark.parametrize("major", [14, *(pytest.param(major, marks=only_in_all) for major in range(15, 20))])
+@pytest.mark.parametrize("major", [13, *(pytest.param(major, marks=only_in_all) for major in range(14, 20))])
 def test_a_full_backup_is_verified_and_starts(major: int) -> None:
     with source(major) as original, place(major) as copy:
         with original.database.running(**original.archiving) as connection:

@@ -188,7 +188,7 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
     assert leftover not in names
 
 
-@pytest.mark.parametrize("major", [14, 18])
+@pytest.mark.parametrize("major", [12, 18])
 def test_a_timeline_switch_is_noticed_before_the_next_checkpoint(major: int) -> None:
     with place(major) as first, place(major) as second:
         initialise(first)

@@ -40,7 +40,9 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
 @pytest.mark.parametrize(
     ("spec", "options", "path"),
     [
-        ({"postgresql": {"version": "13"}}, {}, "spec.postgresql.version"),
+        ({"postgresql": {"version": "14"}}, {}, "spec.postgresql.version"),
+        ({"postgresql": {"version": "13"}}, {"docker_image": "pgherd/postgres"}, "spec.postgresql.version"),
+        ({"postgresql": {"version": "18"}, "dockerImage": "mirror/spilo-17:4.0-p2"}, {}, "spec.postgresql.version"),
         ({"users": {"zalando": [], "postgres": []}}, {}, "spec.users.postgres"),
         ({"users": {"zalando": [], "pooler": []}, "enableConnectionPooler": True}, {}, "spec.users.pooler"),
         ({"users": {"zalando": [], "admin": []}}, {}, "spec.users.admin"),
@@ -102,6 +104,12 @@ def test_manifests_with_warnings(spec: dict[str, Any], options: dict[str, Any], 
     config = overridden(CONFIG, options)
     assert [place for place, _ in remarks(minimal(**spec), config)] == [path]
     assert check_postgresql(parse_postgresql(minimal(**spec)), config) == []
+
+
+def test_an_old_version_that_the_default_image_lacks() -> None:
+    _, (_, said) = remarks(minimal(postgresql={"version": "13"}), CONFIG)
+    assert f"is not in the image {CONFIG.docker_image}" in said
+    assert "pgherd/postgres" in said
 
 
 ENVELOPE = {"name": "WALG_ENVELOPE_PGP_KEY", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b"}}}

@@ -328,3 +328,19 @@ def test_death(pods: Pods, death: str) -> None:
     (pod,) = cluster(pods, name, 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
     pod.sql("DROP TABLE scratch")
     survives(pod, death, "--logical")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("source", "target"), [(12, 13), (12, 18), (13, 18)])
+def test_the_oldest_versions_are_upgraded_and_take_back_the_newer_rows(pods: Pods, source: int, target: int) -> None:
+    (pod,) = cluster(pods, f"old{source}x{target}", 1, source, target, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    assert upgrade(pod, 1, "--logical", target=target) == ""
+    wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    is_sound(pod, target)
+    pod.sql("INSERT INTO counted SELECT")
+    assert upgrade(pod, 1, "--back", target=target) == ""
+    wait("the previous version serves", lambda: serves(pod, source), pod)
+    assert pod.sql("SELECT count(*) FROM counted") == "1"
+    is_sound(pod, source)

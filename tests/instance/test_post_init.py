@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from psycopg.conninfo import make_conninfo
 
+from localkube.node.packages import MAJORS
 from pgherd_instance.bootstrap import post_init
 from pgherd_instance.errors import InstanceError
 from postgresql_server import Server, running_server
@@ -25,7 +26,7 @@ UNION ALL SELECT extname || extversion FROM pg_extension ORDER BY 1
 """
 
 
-@pytest.fixture(scope="module", params=[14, 18])
+@pytest.fixture(scope="module", params=[min(MAJORS), pytest.param(14, marks=pytest.mark.long), 18])
 def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     settings = {"shared_preload_libraries": "pg_stat_statements", "log_filename": "postgresql-%u.log"}
     with running_server(request.param, settings) as server:
@@ -99,6 +100,7 @@ def test_the_owner_of_a_database_does_not_become_a_superuser(server: Server) -> 
 def test_passwords_are_random_and_long_enough(server: Server) -> None:
     post_init.run(PEOPLE, conninfo(server))
     query = "SELECT user_management.random_password(n) FROM generate_series(1, 40) AS n"
+    rows(server, f"SET ROLE admin; {query}")
     passwords = [str(password) for (password,) in rows(server, query)]
     assert [len(password) for password in passwords] == list(range(1, 41))
     assert len({password[:8] for password in passwords[8:]}) == 32
@@ -115,6 +117,12 @@ def test_log_tables_follow_the_rotation(server: Server) -> None:
         with psycopg.connect(conninfo(server), autocommit=True) as connection:
             post_init.make_log_tables(connection, hourly=hourly)
         assert rows(server, names) == [expected]
+
+
+def test_the_log_table_has_the_columns_of_the_servers_log(server: Server) -> None:
+    post_init.run(PEOPLE, conninfo(server))
+    columns = "SELECT count(*) FROM pg_attribute WHERE attrelid = 'postgres_log'::regclass AND attnum > 0"
+    assert rows(server, columns) == [({12: 23, 13: 24}.get(server.major, 26),)]
 
 
 def test_a_failing_extension_affects_no_other(server: Server) -> None:
@@ -146,5 +154,10 @@ def test_files_that_restored_data_needs_are_named(server: Server) -> None:
     rows(server, "CREATE FUNCTION own(seg) RETURNS real LANGUAGE c AS 'seg', 'seg_size'", "restored")
     rows(server, "UPDATE pg_proc SET probin = '$libdir/own.so' WHERE proname = 'own'", "restored")
     rows(server, "UPDATE pg_proc SET probin = '$libdir/gis-3' WHERE probin = '$libdir/seg'", "restored")
-    assert post_init.run(PEOPLE, conninfo(server)) == {"restored": ["extension gis 1.4", "library own"]}
+    # This file exists, but is no module of PostgreSQL.
+    rows(server, "CREATE FUNCTION odd(seg) RETURNS real LANGUAGE c AS 'seg', 'seg_size'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/libpq' WHERE proname = 'odd'", "restored")
+    ((version,),) = rows(server, "SELECT extversion FROM pg_extension WHERE extname = 'gis'", "restored")
+    expected = [f"extension gis {version}", "library libpq", "library own"]
+    assert post_init.run(PEOPLE, conninfo(server)) == {"restored": expected}
     rows(server, "DROP DATABASE restored")

@@ -10,17 +10,19 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from google_crc32c import extend as crc32c
 
 from archive.timelines import full_backup
 from instance import api_server
 from instance.pods import Pod, Pods, running, wait
 from instance.test_reinitialize import small_disk
 from instance.test_upgrade import archives
-from pgarchive import proof
+from pgarchive import manifest, proof
 from pgarchive.archive import Archive, open_archive
 from pgarchive.commands.backups import described
 from pgarchive.proof import Proof
 from pgherd.cli.backups import remarks
+from pgherd_instance.archive import integrity
 from pgherd_instance.archive.evidence import Evidence
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 
@@ -62,20 +64,21 @@ class Proofs:
         return " ".join(remarks(entries)) or ("proved" if entries[-1]["proof"] else "no verdict")
 
 
-def start(pods: Pods, scope: str) -> Proofs:
+def start(pods: Pods, scope: str, major: int = MAJOR) -> Proofs:
     variables = pods.archive(scope)
-    source = pods.make(f"{scope}-0", MAJOR, **variables)
+    source = pods.make(f"{scope}-0", major, **variables)
     source.start()
     wait("it leads", source.is_primary, source)
-    folder = Path(variables[BUCKETS_DIRECTORY], f"spilo/{scope}/wal/{MAJOR}")
+    folder = Path(variables[BUCKETS_DIRECTORY], f"spilo/{scope}/wal/{major}")
     wait("there is a backup", lambda: list(folder.glob("*/*_sentinel.json")), source)
-    return Proofs(source, pods.make(f"{scope}-proof-0", MAJOR, **variables, SCOPE=scope), folder)
+    return Proofs(source, pods.make(f"{scope}-proof-0", major, **variables, SCOPE=scope), folder)
 
 
-@pytest.fixture(scope="module")
-def proofs(api: api_server.ApiServer) -> Iterator[Proofs]:
+@pytest.fixture(scope="module", params=[MAJOR, pytest.param(12, marks=pytest.mark.long)])
+def proofs(api: api_server.ApiServer, request: pytest.FixtureRequest) -> Iterator[Proofs]:
+    """PostgreSQL 12 has neither ``pg_verifybackup`` nor ``pg_amcheck``."""
     with running(api) as pods:
-        yield start(pods, "checked")
+        yield start(pods, f"checked{request.param}", request.param)
 
 
 @pytest.mark.cluster
@@ -131,9 +134,19 @@ def test_legal_states_are_no_damage(proofs: Proofs) -> None:
     source = proofs.source
     source.configure({"postgresql": {"parameters": {"max_prepared_transactions": 5}}})
     wait("a restart is pending", lambda: source.patroni().get("pending_restart"), source)
-    source.run("patronictl", "restart", "checked", "--force")
+    source.run("patronictl", "restart", source.name.removesuffix("-0"), "--force")
     source.sql(*LEGAL)
     assert proofs.verdict() == "proved"
+
+
+@pytest.mark.parametrize("content", [b"rows", b"rowz", b"row", None])
+def test_files_are_compared_without_the_program_for_it(tmp_path: Path, content: bytes | None) -> None:
+    entry = manifest.Entry("table", 4, 0, crc32c(0, b"rows"))
+    (tmp_path / integrity.MANIFEST).write_bytes(b"".join(manifest.manifest(full_backup(2), [entry])))
+    if content:
+        (tmp_path / "table").write_bytes(content)
+    with contextlib.nullcontext() if content == b"rows" else pytest.raises(integrity.Unsound, match="table"):
+        integrity.compare_files(tmp_path, tmp_path / "no programs")
 
 
 @pytest.mark.parametrize(
@@ -170,3 +183,11 @@ def test_only_some_errors_of_the_server_prove_damage(record: str, is_damage: boo
     found = Evidence()
     found.add(f"2026-01-01 00:00:00.000 UTC [7] {record}\n")
     assert (bool(found.damage), found.error) == (is_damage, record.partition(":  ")[2])
+
+
+@pytest.mark.parametrize(("pid", "is_damage"), [(7, True), (8, False)])
+def test_the_startup_process_is_recognized_without_its_type(pid: int, is_damage: bool) -> None:
+    found = Evidence()
+    found.add("2026-01-01 00:00:00.000 UTC [7]  00000 LOG:  database system was interrupted; last known up at 00:00\n")
+    found.add(f"2026-01-01 00:00:00.000 UTC [{pid}]  XX000 PANIC:  WAL contains references to invalid pages\n")
+    assert bool(found.damage) == is_damage

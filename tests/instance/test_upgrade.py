@@ -95,7 +95,11 @@ def follows(pod: Pod, major: int) -> bool:
 def is_sound(pod: Pod, major: int) -> None:
     """Assert that all rows exist and that each index matches its table."""
     assert pod.sql("SELECT count(*), count(DISTINCT word) FROM before") == "20000|20000"
-    pod.run(f"{pod.root}/usr/lib/postgresql/{major}/bin/pg_amcheck", "--all", "--heapallindexed", "-h", sockets(pod))
+    program = pod.root / f"usr/lib/postgresql/{major}/bin/pg_amcheck"
+    if major >= 14:
+        pod.run(str(program), "--all", "--heapallindexed", "-h", sockets(pod))
+    else:
+        pod.sql("SELECT bt_index_check('before_pkey', true)")
 
 
 def sockets(pod: Pod) -> str:

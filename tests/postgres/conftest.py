@@ -6,10 +6,12 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
+from localkube.node import packages
 from pgherd.postgres.connection import Connection, connect
 from postgresql_server import Server, running_server
 
-MAJORS = {14: [], 16: [pytest.mark.long], 18: [], 19: [pytest.mark.long]}
+ALL_MAJORS = {12: [], 14: [pytest.mark.long], 16: [pytest.mark.long], 18: [], 19: [pytest.mark.long]}
+MAJORS = {major: marks for major, marks in ALL_MAJORS.items() if major in packages.MAJORS + packages.PREVIEWS}
 """Versions with their marks. `make test` uses the oldest and the newest final one."""
 
 

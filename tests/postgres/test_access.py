@@ -29,6 +29,7 @@ from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, fetch
 from pgherd.postgres.contents import read_contents
 from plan.worlds import decoded
+from postgres.databases import drop_database
 from postgresql_server import Server
 
 PASSES = 12
@@ -103,7 +104,7 @@ async def cluster(server: Server, conn: Connection) -> AsyncIterator[Cluster]:
     )
     yield made
     for (name,) in await fetch(conn, "SELECT datname FROM pg_database WHERE datname IN ('shop', 'archive')"):
-        await conn.execute(sql.SQL("DROP DATABASE {} WITH (FORCE)").format(sql.Identifier(name)))
+        await drop_database(conn, name)
     for (name,) in await fetch(conn, r"SELECT rolname FROM pg_roles WHERE rolname NOT IN ('postgres') AND oid > 16383"):
         await conn.execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(name)))
 

@@ -29,6 +29,7 @@ from pgherd.plan.disturbance import Pass
 from pgherd.plan.planner import CONCERNS
 from pgherd.postgres.connection import connect
 from plan.worlds import LEADER, make_cluster
+from postgres.databases import drop_database
 from postgres.naive_operator import Names, reconcile
 from postgresql_server import Server, running_server
 from scratch import disk_folder
@@ -261,9 +262,9 @@ async def execute(server: Server, text: str, login: str = "tenant") -> Any:
 
 async def _cleared(server: Server) -> None:
     async with connect(server.address()) as admin:
-        made = "SELECT quote_ident(datname) FROM pg_database WHERE oid > 16383"
+        made = "SELECT datname FROM pg_database WHERE oid > 16383"
         for (name,) in await (await admin.execute(made)).fetchall():
-            await admin.execute(f"DROP DATABASE {name} WITH (FORCE)".encode())
+            await drop_database(admin, name)
         await admin.execute("DROP SCHEMA IF EXISTS pooler CASCADE")
         cursor = await admin.execute("SELECT quote_ident(rolname) FROM pg_roles WHERE oid > 16383")
         for (name,) in await cursor.fetchall():

@@ -122,5 +122,5 @@ async def test_a_read_reports_the_age_of_the_oldest_transaction(server: Server, 
         assert isinstance(seen, Catalogs)
         ages.append(seen.transaction_id_age or 0)
         for _ in range(50):
-            await conn.execute("SELECT pg_current_xact_id()")
+            await conn.execute("SELECT txid_current()")
     assert ages[1] >= ages[0] + 50

@@ -22,6 +22,7 @@ from pgherd.plan.databases.sql_steps import ContentStep, InstallLookup
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, fetch
 from pgherd.postgres.contents import read_contents
+from postgres.databases import drop_database
 from postgresql_server import Server
 
 DATABASE = "inside"
@@ -36,7 +37,7 @@ async def inside(server: Server, conn: Connection) -> AsyncIterator[Connection]:
     await conn.execute(f"CREATE DATABASE {DATABASE} OWNER owner")
     async with connect(server.address(DATABASE), writable=True) as inside:
         yield inside
-    await conn.execute(f"DROP DATABASE {DATABASE} WITH (FORCE)")
+    await drop_database(conn, DATABASE)
     await conn.execute("DROP ROLE owner")
     await conn.execute(f'DROP ROLE "{DESIRED.role}"')
 

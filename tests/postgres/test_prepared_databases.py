@@ -31,6 +31,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, fetch
 from pgherd.postgres.contents import read_contents
+from postgres.databases import drop_database
 from postgresql_server import SUPERUSER_PASSWORD, Server
 
 BOTH = {"bar": {"defaultUsers": True, "schemas": {"data": {"defaultUsers": True}, "plain": {"defaultRoles": False}}}}
@@ -45,7 +46,7 @@ async def clean(conn: Connection) -> AsyncIterator[Connection]:
     yield conn
     made = await fetch(conn, "SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
     for (name,) in made:
-        await conn.execute(sql.SQL("DROP DATABASE {} WITH (FORCE)").format(sql.Identifier(name)))
+        await drop_database(conn, name)
     roles = await fetch(conn, r"SELECT rolname FROM pg_roles WHERE rolname <> 'postgres' AND rolname NOT LIKE 'pg\_%%'")
     for (name,) in roles:
         await conn.execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(name)))

@@ -11,6 +11,7 @@ from pgherd.errors import DatabaseError
 from pgherd.plan.databases.sql_steps import DropRole, HandOver
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, fetch
+from postgres.databases import drop_database
 from postgresql_server import Server
 
 LOGIN = "app250101"
@@ -33,7 +34,7 @@ async def shop(conn: Connection, server: Server) -> AsyncIterator[Connection]:
         await inside.execute("ALTER TABLE s.t OWNER TO app250101; SET ROLE app250101; GRANT SELECT ON s.t TO reader")
         await inside.execute("RESET ROLE")
         yield inside
-    await conn.execute("DROP DATABASE shop WITH (FORCE)")
+    await drop_database(conn, "shop")
     for role in (LOGIN, "reader", "app"):
         await conn.execute(f"DROP ROLE IF EXISTS {role}")  # type: ignore[call-overload]
 

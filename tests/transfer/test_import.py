@@ -10,6 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from localkube.node.packages import MAJORS
 from pgherd_instance.archive import integrity
 from pgherd_instance.transfer import check, cleanup, fence
 from pgherd_instance.transfer.main import compared
@@ -55,7 +56,7 @@ def test_everything_arrives_while_clients_write(service: Server, local: Server, 
 @pytest.mark.long
 @pytest.mark.parametrize("major", range(10, 20))
 def test_each_version_is_a_source(directory: Path, major: int) -> None:
-    if major < 14 and not os.environ.get(f"POSTGRESQL_{major}"):
+    if major < min(MAJORS) and not os.environ.get(f"POSTGRESQL_{major}"):
         pytest.skip(f"set POSTGRESQL_{major} to an installation of that version")
     with managed(major) as service, cluster(max(major, 18)) as local:
         run(service, "postgres", READER, "master")

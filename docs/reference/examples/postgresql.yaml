@@ -10,7 +10,7 @@ spec:
   # Version and parameters of the server.
   postgresql:
     # Major version, as a quoted string. A higher one starts the upgrade, within the maintenance
-    # windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past
+    # windows and as `major_version_upgrade_mode` allows; a lower one is ignored. 12 to 14 are past
     # their end of life.
     version: "19"
     # Server parameters; every value is a string. Unknown names and invalid values are ignored with a

@@ -11,7 +11,7 @@ from pgarchive.data_directory import CONTROL
 _FIELDS = struct.Struct("<8xI4xI28xI92xI")
 """Format version, state, timeline of the last checkpoint, timeline of the minimum recovery point."""
 _NEWEST_FORMAT = 1800
-"""The offsets hold for PostgreSQL 14 to 18. The last one moves if a newer version adds to the checkpoint record."""
+"""The offsets hold for PostgreSQL 12 to 18. The last one moves if a newer version adds to the checkpoint record."""
 _IN_ARCHIVE_RECOVERY = 5
 
 

@@ -48,7 +48,7 @@ from pgherd.postgres.connection import Connection, as_pgherd_error, execute_toge
 from pgherd.postgres.passwords import DEFAULT_ITERATIONS, make_verifier
 
 # log_statement logs before, log_min_duration_statement after, log_min_error_statement on failure. The settings of the
-# two extensions are accepted by a server without them as well.
+# two extensions are accepted by a server without them as well. PostgreSQL 12 lacks log_min_duration_sample.
 _QUIET = {
     "log_statement": "none",
     "log_min_duration_statement": "-1",
@@ -58,12 +58,10 @@ _QUIET = {
     "pg_stat_statements.track_utility": "off",
     "pgaudit.log": "none",
 }
-_SILENCE = sql.SQL("SELECT {}").format(
-    sql.SQL(", ").join(
-        sql.SQL("set_config({}, {}, true)").format(sql.Literal(name), sql.Literal(value))
-        for name, value in _QUIET.items()
-    )
-)
+_SILENCE = sql.SQL(
+    "SELECT set_config(name, value, true) FROM (VALUES {}) AS quiet (name, value)"
+    " WHERE strpos(name, '.') > 0 OR current_setting(name, true) IS NOT NULL"
+).format(sql.SQL(", ").join(sql.SQL("({}, {})").format(name, value) for name, value in _QUIET.items()))
 
 
 NEXT_PASS = "the next pass"

@@ -23,8 +23,8 @@ Version = Literal["12", "13", "14", "15", "16", "17", "18", "19"]
 
 POSTGRES_VERSIONS: tuple[str, ...] = get_args(Version)
 
-END_OF_LIFE_VERSIONS = ("12", "13")
-"""Those past their end of life: accepted, so that such clusters can be taken over and upgraded."""
+END_OF_LIFE_VERSIONS = ("12", "13", "14")
+"""Those past their end of life. They get a warning, and stay in the image so that their clusters keep running."""
 
 PREVIEW_VERSIONS: tuple[str, ...] = ("19",)
 """Those before their final release. Removing one from this line moves it into the regular image of the next release."""

@@ -20,7 +20,11 @@ LONGEST = 600
 """Characters that are kept of a message."""
 DRAIN_TIMEOUT = 10.0
 
-_RECORD = re.compile(r"\[\d+\] (?P<process>[a-z /]+) (?P<state>[0-9A-Z]{5}) (?:ERROR|FATAL|PANIC):  (?P<message>.*)")
+_RECORD = re.compile(
+    r"\[(?P<pid>\d+)\] (?P<process>[a-z /]*) (?P<state>[0-9A-Z]{5}) (?:ERROR|FATAL|PANIC):  (?P<message>.*)"
+)
+_STARTUP = re.compile(r"\[(\d+)\]  00000 LOG:  database system was ")
+"""The first message of the startup process. PostgreSQL 12 does not log the type of a process."""
 _CORRUPTED = ("XX001", "XX002")
 _FILE_OF_THE_DATA = re.compile(r'"(?:base|global|pg_tblspc)/|^could not access status of transaction')
 _UNFETCHED = re.compile(r'could not restore file "([^"]+)" from archive')
@@ -37,17 +41,21 @@ class Evidence:
     damage: str = ""
     error: str = ""
     unfetched: str = ""
+    startup_pid: str = ""
 
     def add(self, line: str) -> None:
+        if startup := _STARTUP.search(line):
+            self.startup_pid = startup[1]
         record = _RECORD.search(line)
         # Class 57 includes the refusals that pg_isready gets during recovery.
         if record is None or record["state"].startswith("57"):
             return
         message = record["message"].strip()[:LONGEST]
         self.error = self.error or message
+        process = "startup" if record["pid"] == self.startup_pid else record["process"]
         if file := _UNFETCHED.match(message):
             self.unfetched = file[1]
-        elif _is_damage(record["process"], record["state"], message):
+        elif _is_damage(process, record["state"], message):
             self.damage = self.damage or message
 
 

@@ -8,6 +8,9 @@ There are three checks, because each one misses something:
 * Each table's rows are counted and compared with the estimate that the last VACUUM or ANALYZE left in the catalog. To
   the other checks, a table with a missing file looks empty.
 
+PostgreSQL 12 lacks the first program, and 12 and 13 the second. There, this module compares the checksums and calls
+the extension ``amcheck``, which checks B-trees against their tables but not the tables' own structure.
+
 A check that fails without showing damage raises Inconclusive. The server's log may still show it (``evidence``).
 """
 
@@ -18,12 +21,15 @@ import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
 import psycopg
+from google_crc32c import extend as crc32c
 from psycopg.sql import SQL, Identifier, Literal
 
+from pgarchive import manifest
 from pgarchive.memory import CONTAINER, MEBIBYTE
 
 MANIFEST = "backup_manifest"
@@ -33,13 +39,21 @@ _TABLES = """
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated
     ORDER BY 1, 2"""
+_EVENT_TRIGGERS = "SELECT evtname FROM pg_event_trigger WHERE evtenabled IN ('A', 'R')"
+_AMCHECK_SCHEMA = """
+    SELECT nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'amcheck'"""
+_B_TREES = """
+    SELECT c.oid, c.oid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = indexrelid
+    JOIN pg_am a ON a.oid = c.relam
+    WHERE amname = 'btree' AND c.relkind = 'i' AND c.relpersistence <> 't' AND indisready AND indisvalid ORDER BY 1"""
 MAX_OUTPUT = 600
 """Maximum number of characters kept from a tool's error output."""
 JOB = 80 * MEBIBYTE
 """Memory of one session of ``pg_amcheck``."""
 _OPTIONS = {
-    14: "-c default_transaction_read_only=off -c role=none -c session_replication_role=replica"
-    " -c session_preload_libraries= -c local_preload_libraries= -c idle_session_timeout=0",
+    12: "-c default_transaction_read_only=off -c role=none -c session_replication_role=replica"
+    " -c session_preload_libraries= -c local_preload_libraries=",
+    14: "-c idle_session_timeout=0",
     17: "-c event_triggers=off -c transaction_timeout=0",
 }
 """Session settings by the first major version that has them. They override ``ALTER DATABASE … SET`` and triggers."""
@@ -90,9 +104,24 @@ class _Login:
 
 def compare_files(data: Path, programs: Path) -> None:
     """Verify the files before the first start. Raises Unsound, Inconclusive."""
-    if (data / MANIFEST).exists():
+    if not (data / MANIFEST).exists():
+        return
+    if (program := programs / "pg_verifybackup").exists():
         # The WAL is in the archive, and recovery will read it.
-        _run([str(programs / "pg_verifybackup"), "--no-parse-wal", "--quiet", str(data)], _DIFFERENT_FILE)
+        _run([str(program), "--no-parse-wal", "--quiet", str(data)], _DIFFERENT_FILE)
+        return
+    for entry in manifest.read(_pieces(data / MANIFEST)):
+        file = data / entry.name
+        if not file.is_file() or file.stat().st_size != entry.size:
+            raise Unsound(f"{entry.name} is missing, or does not have the {entry.size} bytes of the manifest")
+        if entry.checksum not in (None, reduce(crc32c, _pieces(file), 0)):
+            raise Unsound(f"checksum mismatch for file {entry.name}")
+
+
+def _pieces(file: Path) -> Iterator[bytes]:
+    with file.open("rb") as stream:
+        while piece := stream.read(MEBIBYTE):
+            yield piece
 
 
 def examine(programs: Path, socket: str, superuser: str) -> Count:
@@ -104,11 +133,27 @@ def examine(programs: Path, socket: str, superuser: str) -> Count:
     try:
         login, databases = _prepare(_Login(socket, superuser))
         command = [str(programs / "pg_amcheck"), "--host", socket, "--username", superuser, "--jobs", str(jobs)]
-        _run([*command, "--all", "--install-missing", "--heapallindexed"], _CORRUPT_ROW, login.options)
+        if login.major >= 14:
+            _run([*command, "--all", "--install-missing", "--heapallindexed"], _CORRUPT_ROW, login.options)
+        else:
+            for database in databases:
+                _check_b_trees(login, database)
         counts = [rows for database in databases for rows in _tables(login, database)]
     except psycopg.Error as error:
         raise Inconclusive(f"a table cannot be read: {error}") from None
     return Count(len(counts), sum(counts))
+
+
+def _check_b_trees(login: _Login, database: str) -> None:
+    """Raise Inconclusive if an index fails its check. The server logs whether that is damage."""
+    with login.connect(database) as connection:
+        connection.execute("SET search_path = pg_catalog; CREATE EXTENSION IF NOT EXISTS amcheck")
+        ((schema,),) = connection.execute(_AMCHECK_SCHEMA).fetchall()
+        for oid, name in connection.execute(_B_TREES).fetchall():
+            try:
+                connection.execute(SQL("SELECT {}.bt_index_check({}::oid, true)").format(Identifier(schema), oid))
+            except psycopg.Error as error:
+                raise Inconclusive(f"amcheck: index {name} of database {database}: {error}") from None
 
 
 def _run(command: list[str], damage: re.Pattern[str], options: str = "") -> None:
@@ -129,6 +174,7 @@ def _prepare(first: _Login) -> tuple[_Login, list[str]]:
     """
     # Patroni needs this database, but template1 may be closed or dropped.
     with first.connect("postgres") as connection:
+        connection.execute("SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'")
         login = _Login(first.socket, first.superuser, connection.info.server_version // 10000)
         usable = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
         databases = [str(name) for (name,) in connection.execute(usable)]
@@ -137,6 +183,11 @@ def _prepare(first: _Login) -> tuple[_Login, list[str]]:
         if database in databases:
             with login.connect(database) as connection:
                 connection.execute(SQL("ROLLBACK PREPARED {}").format(Literal(name)))
+    # These event triggers fire in our sessions and could refuse amcheck. Since 17, an option turns them off.
+    for database in databases if login.major < 17 else ():
+        with login.connect(database) as connection:
+            for (name,) in connection.execute(_EVENT_TRIGGERS).fetchall():
+                connection.execute(SQL("ALTER EVENT TRIGGER {} DISABLE").format(Identifier(name)))
     return login, databases
 
 

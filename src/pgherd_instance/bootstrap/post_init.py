@@ -61,6 +61,12 @@ UPDATED_ONLY = ("timescaledb", "timescaledb_toolkit", "postgis")
 CREATED_HERE = frozenset({*IN_EACH_DATABASE, "pg_auth_mon", "pg_cron", "file_fdw", "pg_mon"})
 UPDATED_HERE = CREATED_HERE | frozenset(UPDATED_ONLY)
 """Only this module updates these extensions. Concurrent updates of one extension would block each other."""
+_RANDOM = {"random_bytes": sql.SQL("pg_catalog.uuid_send(pg_catalog.gen_random_uuid())"), "random_rights": sql.SQL("")}
+_RANDOM_OF_12 = {
+    "random_bytes": sql.SQL("pg_catalog.pg_read_binary_file('/dev/urandom', 0, 16)"),
+    "random_rights": sql.SQL("SECURITY DEFINER"),
+}
+"""Without an extension, PostgreSQL 12 has no function for strong random numbers."""
 Connection = psycopg.Connection[tuple[object, ...]]
 
 
@@ -135,7 +141,7 @@ def _update_libraries(conninfo: str) -> list[str]:
                     server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
             except psycopg.Error as error:
                 _log_not_updated(catalog, name, error)
-        return list(missing_files.find(catalog, CREATED_HERE))
+        return list(missing_files.find(catalog, CREATED_HERE, partial(_connect, conninfo, _WITHOUT_LOADER)))
 
 
 def _cluster_wide(server: Connection) -> None:
@@ -184,7 +190,8 @@ def _script(server: Connection, name: str, human_role: str = "") -> None:
     text = resources.files(__package__).joinpath("sql", f"{name}.sql").read_text()
     # Only scripts that name the role are templates. In the others, braces are literal.
     statement = sql.SQL(text)
-    server.execute(statement.format(human_role_name=sql.Literal(human_role)) if human_role else statement)
+    random = _RANDOM if server.info.server_version >= 130000 else _RANDOM_OF_12
+    server.execute(statement.format(human_role_name=sql.Literal(human_role), **random) if human_role else statement)
 
 
 def _dependent(server: Connection, name: str) -> None:

@@ -115,8 +115,10 @@ def initdb(self: Any, *options: str, **others: Any) -> bool:
     data = Path(self.data_dir)
     directory = new_data.staging(data)
     new_data.empty(directory)
-    # The instructions would name the staging directory.
-    command = [self.pgcommand("initdb"), *options, "--no-instructions", str(directory)]
+    # The instructions would name the staging directory. PostgreSQL 12 and 13 cannot omit them.
+    program = self.pgcommand("initdb")
+    quiet = ["--no-instructions"] if b"--no-instructions" in subprocess.check_output([program, "--help"]) else []
+    command = [program, *options, *quiet, str(directory)]
     if subprocess.call(command, **others):
         return False
     # A separate process keeps the archive libraries out of Patroni's memory.

@@ -11,7 +11,7 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import duration, readable
-from pgherd_instance.transfer import check_database, logins, roles, services, tables
+from pgherd_instance.transfer import check_database, logins, rate, replication, roles, services, tables
 from pgherd_instance.transfer.check_database import DUMP, Finding
 from pgherd_instance.transfer.request import Request
 from pgherd_instance.transfer.sides import (
@@ -196,6 +196,7 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
     found += _of_writer(target, creates=True)
     if request.replicates:
         found += _of_subscriber(request, target, len(links))
+        found += _of_old_versions(request, source, target)
     if request.way_back:
         found += _of_way_back(request, _of_publisher(target, len(links)))
     for link in links:
@@ -216,6 +217,14 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
     if hidden:
         found.append(f"these roles need new passwords: {', '.join(role.name for role in hidden)}")
     return replace(Findings.of(found), logins={role.name: list(role.flags) for role in hidden})
+
+
+def _of_old_versions(request: Request, source: Facts, target: Facts) -> Iterator[Finding]:
+    if request.max_rate and target.major < rate.SINCE:
+        yield Obstacle(f"PostgreSQL {target.major} cannot limit the rate of a copy", "omit --max-rate")
+    if source.server.is_local and source.major < replication.READ_ALL_SINCE:
+        problem = f"PostgreSQL {source.major} has no role that lets the other server read all tables"
+        yield Obstacle(problem, f"upgrade this cluster first, or {DUMP}")
 
 
 def _of_volume(target: Facts, links: Sequence[Link]) -> Iterator[Finding]:

@@ -11,11 +11,14 @@ from typing import LiteralString
 
 from psycopg import sql
 
+from pgherd_instance.errors import InstanceError
 from pgherd_instance.transfer import replication
 from pgherd_instance.transfer.sides import Database
 from pgherd_instance.transfer.tables import Table
 
 RATE = "rate"
+SINCE = 14
+"""The first version of a target that reports the progress of a COPY."""
 FUNCTION: LiteralString = """
 CREATE OR REPLACE FUNCTION {name}.rate() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp AS {body}"""
@@ -57,7 +60,9 @@ def store(target: Database, max_rate: int) -> None:
 
 
 def install(target: Database, table: Table) -> None:
-    """Limit the copy of a table that has not begun."""
+    """Limit the copy of a table that has not begun. Raises InstanceError if the target is too old."""
+    if target.major < SINCE:
+        raise InstanceError(f"PostgreSQL {target.major} cannot limit the rate of a copy. To fix: pass --max-rate 0")
     body = sql.SQL(BODY).format(name=sql.Identifier(target.server.name), key=RATE).as_string(target.session)
     target.run(FUNCTION, body=sql.Literal(body))
     target.run(TRIGGER, it=sql.Identifier(_trigger(target)), table=table.identifier)

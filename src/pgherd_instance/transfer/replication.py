@@ -57,6 +57,8 @@ BEGIN
     END LOOP;
   END IF;
 END $$"""
+READ_ALL_SINCE = 14
+"""The first version with the role ``pg_read_all_data``."""
 ON_DDL = "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE PROCEDURE {name}.withdraw()"
 RELEASED_WITHIN = 30.0
 POLL_INTERVAL = 0.01
@@ -280,7 +282,9 @@ def _login(source: Database) -> str:
     if source.value("SELECT 1 FROM pg_roles WHERE rolname = %s", source.server.name) is None:
         source.run("CREATE ROLE {name} LOGIN REPLICATION BYPASSRLS")
     source.run("ALTER ROLE {name} PASSWORD {password}", password=sql.Literal(password))
-    source.run("GRANT pg_read_all_data TO {name}")
+    # Only the first copy reads tables. The way back has none, so it also works with older versions.
+    if source.major >= READ_ALL_SINCE:
+        source.run("GRANT pg_read_all_data TO {name}")
     source.run("GRANT CONNECT ON DATABASE {it} TO {name}", it=sql.Identifier(source.name))
     return password
 

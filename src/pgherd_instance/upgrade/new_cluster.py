@@ -56,7 +56,6 @@ def initdb_options(server: Server, target: int) -> list[str]:
         f"--username={server.info.user}",
         "--auth=trust",
         "--no-sync",
-        "--no-instructions",
         f"--encoding={_one(server, 'SHOW server_encoding')}",
         f"--lc-collate={template['datcollate']}",
         f"--lc-ctype={template['datctype']}",

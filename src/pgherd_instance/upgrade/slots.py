@@ -21,7 +21,8 @@ from pgherd_instance.upgrade.obstacles import Obstacle, in_database
 
 CARRIED_OVER_FROM = 17
 SLOTS = """
-SELECT slot_name, database, active, coalesce(wal_status = 'lost', false) FROM pg_catalog.pg_replication_slots
+SELECT slot_name, database, active, coalesce(pg_catalog.to_jsonb(s) ->> 'wal_status' = 'lost', false)
+FROM pg_catalog.pg_replication_slots AS s
 WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slot_name, %s) ORDER BY slot_name
 """
 COPY = "SELECT pg_catalog.pg_copy_logical_replication_slot(%s, 'pgherd_upgrade', true, 'test_decoding')"

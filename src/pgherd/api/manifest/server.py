@@ -18,7 +18,7 @@ class Server(ApiModel):
 
     version: Version
     """Major version, as a quoted string. A higher one starts the upgrade, within the maintenance windows and as
-    `major_version_upgrade_mode` allows; a lower one is ignored. 12 and 13 are past their end of life.
+    `major_version_upgrade_mode` allows; a lower one is ignored. 12 to 14 are past their end of life.
     """
     parameters: StringMap | None = Field(default=None, repr=False)
     """Server parameters; every value is a string. Unknown names and invalid values are ignored with a warning. Most

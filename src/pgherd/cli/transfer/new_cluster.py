@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
-from pgherd.api.types import END_OF_LIFE_VERSIONS, POSTGRES_VERSIONS, PREVIEW_VERSIONS
+from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
@@ -34,7 +34,8 @@ from pgherd_instance.transfer import survey
 from pgherd_instance.transfer.request import Request
 from pgherd_instance.transfer.survey import Survey
 
-STABLE = [version for version in POSTGRES_VERSIONS if version not in (*END_OF_LIFE_VERSIONS, *PREVIEW_VERSIONS)]
+STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
+"""Versions that an import keeps. Older ones lack some of its features, such as a limit on the rate."""
 GIB = 2**30
 ROOM, FOR_WAL = 2, 2 * GIB
 """The volume has this many times the databases' size, plus these bytes."""

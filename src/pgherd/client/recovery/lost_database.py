@@ -83,7 +83,10 @@ async def recover_database(clone: Server, live: Server, database: LostDatabase) 
         await copy(clone, live.of(unfinished), dump)
         return await _finished(live, unfinished, database)
     except BaseException:
-        await _statement(live, f"DROP DATABASE IF EXISTS {identifier(unfinished)} WITH (FORCE)")
+        # PostgreSQL 12 lacks WITH (FORCE). DROP DATABASE waits a few seconds for the sessions to end.
+        sessions = f"pg_stat_activity WHERE datname = {literal(unfinished)}"
+        await _statement(live, f"SELECT pg_terminate_backend(pid) FROM {sessions}")  # noqa: S608
+        await _statement(live, f"DROP DATABASE IF EXISTS {identifier(unfinished)}")
         raise
 
 

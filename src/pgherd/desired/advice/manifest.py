@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pgherd.api.manifest.names import LONGEST_NAME, LONGEST_SERVICE_NAME, service_name_faults
@@ -29,6 +30,10 @@ def version(ctx: Context) -> Iterator[Notice]:
             "VersionPastEndOfLife",
             Fault(path, problem, f"upgrade to a supported version, preferably {target}", shown(number)),
         )
+    image = ctx.postgresql.spec.docker_image or ctx.config.docker_image
+    if number not in (ctx.server_version, *PREVIEW_VERSIONS) and _lacks(image, int(number)):
+        fix = "set spec.dockerImage or docker_image to an image that has it, such as pgherd/postgres"
+        yield Notice("VersionNotInImage", Fault(path, f"is not in the image {image}", fix, shown(number)))
     if number in PREVIEW_VERSIONS:
         problem = "is a preview, whose data the final release may not be able to read"
         fix = "use it only for tests, with the database image whose tag ends in -preview"
@@ -36,6 +41,16 @@ def version(ctx: Context) -> Iterator[Notice]:
     if ctx.server_version and int(ctx.server_version) > int(upgrade_target(ctx)):
         problem = f"has no effect: {ctx.server_version} runs, and data is never downgraded"
         yield Notice("VersionHeld", Fault(path, problem, f"write {ctx.server_version}", shown(number)))
+
+
+def _lacks(image: str, major: int) -> bool:
+    """True if the name shows that the image lacks this version. pgherd's image has all final ones.
+
+    Spilo is named after its newest version. Since 17, it has the four before that and no others.
+    """
+    named = re.fullmatch(r"(?:.*/)?spilo-(\d\d)(?:[:@].*)?", image)
+    newest = int(named[1]) if named else major
+    return major > newest or (newest >= 17 and major < newest - 4)
 
 
 def names(ctx: Context) -> Iterator[Notice]:

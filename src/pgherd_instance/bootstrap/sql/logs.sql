@@ -26,7 +26,17 @@ CREATE TABLE IF NOT EXISTS public.postgres_log (
     application_name text,
     CONSTRAINT postgres_log_check CHECK (false) NO INHERIT
 );
-ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS backend_type text;
-ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS leader_pid integer;
-ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS query_id bigint;
+DO $columns$
+DECLARE
+    major int := pg_catalog.current_setting('server_version_num')::int / 10000;
+BEGIN
+    IF major >= 13 THEN
+        ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS backend_type text;
+    END IF;
+    IF major >= 14 THEN
+        ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS leader_pid integer;
+        ALTER TABLE public.postgres_log ADD COLUMN IF NOT EXISTS query_id bigint;
+    END IF;
+END
+$columns$;
 GRANT SELECT ON public.postgres_log TO admin;

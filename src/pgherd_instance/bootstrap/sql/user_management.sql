@@ -3,13 +3,13 @@ CREATE SCHEMA IF NOT EXISTS user_management;
 GRANT USAGE ON SCHEMA user_management TO admin;
 
 CREATE OR REPLACE FUNCTION user_management.random_password(length int) RETURNS text
-LANGUAGE sql VOLATILE SET search_path = pg_catalog AS $function$
+LANGUAGE sql VOLATILE {random_rights} SET search_path = pg_catalog AS $function$
     -- Each uuid brings 122 bits from the server's strong random source; 8 characters are taken from each hash.
     SELECT pg_catalog.substr(
         pg_catalog.string_agg(
             pg_catalog.substr(
                 pg_catalog.translate(
-                    pg_catalog.encode(pg_catalog.sha256(pg_catalog.uuid_send(pg_catalog.gen_random_uuid())), 'base64'),
+                    pg_catalog.encode(pg_catalog.sha256({random_bytes}), 'base64'),
                     E'+/=\n', ''),
                 1, 8),
             ''),
