@@ -75,7 +75,7 @@ def test_the_image_has_everything_that_its_programs_import() -> None:
     sources = (file.read_text() for package in copied for file in (ROOT / "src" / package).rglob("*.py"))
     statement = re.compile(r"^\s*(?:import (\w+)[\w.]*(?: as \w+)?$|from (\w+)\S* import )", re.MULTILINE)
     imported = {"".join(found) for text in sources for found in statement.findall(text)}
-    distributions = {"yaml": "pyyaml", "nacl": "pynacl", "backports": "backports-zstd"}
+    distributions = {"yaml": "pyyaml", "nacl": "pynacl", "backports": "backports-zstd", "etcd": "python-etcd"}
     # Python 3.14 has `compression`, for which older versions import the backport.
     foreign = imported - copied - sys.stdlib_module_names - {"compression"}
     assert {"psycopg", "msgspec"} <= foreign
