@@ -42,7 +42,7 @@ spec:
               valueFrom:
                 secretKeyRef:
                   name: shop.acid-shop.credentials.postgresql.acid.zalan.do
-                  key: pooler-uri
+                  key: pooler-libpq-uri
             - name: PGCONNECT_TIMEOUT
               value: "10"
           securityContext:

@@ -28,6 +28,7 @@ from postgresql_server import SUPERUSER_PASSWORD, running_server
 NAME = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 HOST = "acid-demo.pg-demo.svc"
 SPEC = {"numberOfInstances": 2, "users": {"app": [], "owner": []}, "databases": {"shop": "owner"}}
+URIS = ("uri", "jdbc-uri", "libpq-uri", "jdbc-timeout-uri")
 LOGIN = {"username": "app", "password": "secret"}
 
 
@@ -71,6 +72,10 @@ def test_a_secret_from_before_gets_the_keys() -> None:
         "uri": f"postgresql://app:secret@{HOST}:5432/shop?sslmode=require",
         "jdbc-uri": f"jdbc:postgresql://{HOST}:5432/shop?user=app&password=secret&sslmode=require",
         "pgpass": f"{HOST}:5432:*:app:secret\n",
+        "libpq-uri": f"postgresql://app:secret@{HOST}:5432/shop?sslmode=require"
+        "&keepalives_idle=4&keepalives_interval=1&keepalives_count=4&tcp_user_timeout=8000",
+        "jdbc-timeout-uri": f"jdbc:postgresql://{HOST}:5432/shop?user=app&password=secret&sslmode=require"
+        "&connectTimeout=5&socketTimeout=10&tcpKeepAlive=true",
     }
 
 
@@ -78,7 +83,7 @@ def test_the_pooler_keys_come_and_go_with_the_pooler() -> None:
     world = running()
     before = written(world, LOGIN)
     change(world, enableConnectionPooler=True)
-    pooled = {f"pooler-{key}": before[key] for key in ("host", "port", "uri", "jdbc-uri", "pgpass")}
+    pooled = {f"pooler-{key}": before[key] for key in ("host", "port", "pgpass", *URIS)}
     assert keys(world) == before | {key: text.replace("acid-demo", "acid-demo-pooler") for key, text in pooled.items()}
     change(world)
     assert keys(world) == before
@@ -97,7 +102,7 @@ def test_only_the_user_changes_the_database() -> None:
     change(world, databases={"archive": "app", "shop": "owner"})
     assert keys(world)["dbname"] == "shop"
     edited = written(world, keys(world) | {"dbname": "archive"})
-    assert all(":5432/archive?" in edited[key] for key in ("uri", "jdbc-uri"))
+    assert all(":5432/archive?" in edited[key] for key in URIS)
 
 
 @pytest.mark.parametrize("field", ["usersWithSecretRotation", "usersWithInPlaceSecretRotation"])
@@ -109,7 +114,7 @@ def test_the_keys_match_the_login_after_every_step_of_a_rotation(field: str) -> 
         for step in steps:
             take_effect(world, step)
             data = keys(world)
-            for uri in (conninfo_to_dict(data[key]) for key in ("uri", "pooler-uri")):
+            for uri in (conninfo_to_dict(data[key]) for key in ("uri", "pooler-uri", "libpq-uri", "pooler-libpq-uri")):
                 assert (uri["user"], uri["password"]) == (data["username"], data["password"])
     assert keys(world)["password"] != "secret"
 
@@ -117,6 +122,24 @@ def test_the_keys_match_the_login_after_every_step_of_a_rotation(field: str) -> 
 def test_values_of_the_user_stay() -> None:
     own = {"host": "db.example", "uri": "postgres://db.example/shop", "pooler-host": "pooler.example"}
     assert written(running(), LOGIN | own).items() >= own.items()
+
+
+def test_uris_with_timeouts_are_added_with_the_next_change_or_on_request() -> None:
+    world = running(enableConnectionPooler=True)
+    ours = written(world, LOGIN)
+    plain = {key: text for key, text in ours.items() if not key.endswith(URIS[2:])}
+    assert written(world, plain) == plain, "an update of the operator changes nothing"
+    assert written(world, plain | {"dbname": "other"}).keys() == ours.keys()
+    assert written(world, {key: text.replace(HOST, "source.other.svc") for key, text in plain.items()}) == ours
+    metadata = live(world).metadata
+    annotations = {**metadata.annotations, "pgherd.io/connection-keys": "true"}
+    assert written(world, plain, metadata=msgspec.structs.replace(metadata, annotations=annotations)) == ours
+
+
+def test_timeouts_of_the_user_stay() -> None:
+    world = running()
+    edited = {key: text.replace("socketTimeout=10", "socketTimeout=100") for key, text in keys(world).items()}
+    assert written(world, edited) == edited
 
 
 def test_a_secret_that_was_copied_from_another_cluster_leads_to_this_one() -> None:
@@ -149,6 +172,6 @@ def test_libpq_logs_in_with_any_password(tmp_path: Path) -> None:
         file = tmp_path / "pgpass"
         file.touch(0o600)
         file.write_text(data["pgpass"].replace(":5432:", f":{server.port}:"))
-        for text in (data["uri"], f"host={HOST} user=app dbname=postgres passfile={file}"):
+        for text in (data["uri"], data["libpq-uri"], f"host={HOST} user=app dbname=postgres passfile={file}"):
             with psycopg.connect(text, **place) as session:
                 assert session.info.user == "app"

@@ -21,6 +21,7 @@ from pgherd.client.failover_strings import PORT, Server, failover_strings
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
+from pgherd.desired.databases import client_timeouts
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.reads import READS, SERVING
 from pgherd.kube.port_forward import forward
@@ -137,6 +138,8 @@ async def _for_applications(
     settings = {**failover_strings(hosts, _server(members, options.replica), options.database, options.user)}
     if pooler := await host(f"{name}-pooler-repl" if options.replica else f"{name}-pooler"):
         settings |= pooler_strings(pooler, options.database, options.user)
+        settings["pooler failover URI"] = f"{settings['pooler URI']}&{client_timeouts.LIBPQ}"
+        settings["pooler failover JDBC"] = f"{settings['pooler JDBC']}&{client_timeouts.JDBC}"
     with suppress(Forbidden):
         if secret := (await credentials(session, members)).get(options.user):
             settings |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}

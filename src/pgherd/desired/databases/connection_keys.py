@@ -5,6 +5,8 @@ Invariants:
 * ``dbname`` is chosen once. A later change of the manifest never sends an application to another database. The user may
   edit it, and the URIs follow.
 * A value that pgherd would not have written belongs to the user, and is neither changed nor removed.
+* The form of a key never changes, because some driver would reject the new one. Other parameters get another key.
+* Updating the operator does not change a Secret that has the plain keys, because some tools restart applications then.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from collections.abc import Mapping
 from urllib.parse import quote, unquote
 
 from pgherd.desired.context import Context
+from pgherd.desired.databases import client_timeouts
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, encoded_secret
@@ -27,11 +30,14 @@ from pgherd.facts.secret import Secret
 Changes = dict[str, Secret | str | None]
 
 ENABLED = "pgherd.io/connection-keys"
-"""Annotation of a Secret. With ``"false"``, no keys are added."""
+"""Annotation of a Secret. With ``"false"``, no keys are added. With ``"true"``, all are added at once."""
 PORT = "5432"
 POOLER = "pooler-"
 """Prefix of the keys that lead to the primary's pooler."""
-_WITH_PASSWORD = ("uri", "jdbc-uri", "pgpass")
+_PLAIN = ("uri", "jdbc-uri", "pgpass")
+_WITH_TIMEOUTS = {"libpq-uri": ("uri", client_timeouts.LIBPQ), "jdbc-timeout-uri": ("jdbc-uri", client_timeouts.JDBC)}
+"""Key → the key that it extends, and the parameters that it adds."""
+_WITH_PASSWORD = (*_PLAIN, *_WITH_TIMEOUTS)
 _ENCODED = r"[\w.~%-]*"
 
 
@@ -47,6 +53,9 @@ def key_changes(ctx: Context, secret: RoleSecret, live: SecretObject, username: 
         return {}
     present = {key: value.reveal() for key, value in live.data.items()}
     changes = _changes(ctx, secret, present, username, password)
+    can_wait = all(key.removeprefix(POOLER) in _WITH_TIMEOUTS and key not in present for key in changes)
+    if can_wait and live.metadata.annotations.get(ENABLED) != "true":
+        return {}
     return changes if _accepts_keys(live) else {key: value for key, value in changes.items() if key in present}
 
 
@@ -79,7 +88,7 @@ def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], usern
 def _written_for(present: Mapping[str, str], prefix: str) -> str:
     """Return the host of a complete set of pgherd's keys. In a copied Secret, it is that of another cluster."""
     host = present.get(f"{prefix}host", "")
-    return host if all(_is_ours(key, present.get(prefix + key, ""), host) for key in _WITH_PASSWORD) else ""
+    return host if all(_is_ours(key, present.get(prefix + key, ""), host) for key in _PLAIN) else ""
 
 
 def default_database(ctx: Context, secret: RoleSecret) -> str:
@@ -103,17 +112,21 @@ def _own_databases(ctx: Context) -> Mapping[str, str]:
 def _values(host: str, database: str, username: str, password: str) -> dict[str, str]:
     path, user, secret = (quote(text, safe="") for text in (database, username, password))
     login = ":".join(text.replace("\\", "\\\\").replace(":", "\\:") for text in (username, password))
-    return {
+    values = {
         "host": host,
         "port": PORT,
         "uri": f"postgresql://{user}:{secret}@{host}:{PORT}/{path}?sslmode=require",
         "jdbc-uri": f"jdbc:postgresql://{host}:{PORT}/{path}?user={user}&password={secret}&sslmode=require",
         "pgpass": f"{host}:{PORT}:*:{login}\n",
     }
+    return values | {key: f"{values[plain]}&{timeouts}" for key, (plain, timeouts) in _WITH_TIMEOUTS.items()}
 
 
 def _is_ours(key: str, value: str, host: str) -> bool:
     """True if the value is one that :func:`_values` gives for some login and database."""
+    if key in _WITH_TIMEOUTS:
+        plain, timeouts = _WITH_TIMEOUTS[key]
+        return value.endswith(f"&{timeouts}") and _is_ours(plain, value.removesuffix(f"&{timeouts}"), host)
     place = re.escape(f"{host}:{PORT}")
     patterns = {
         "host": re.escape(host),
