@@ -22,7 +22,7 @@ from pgherd.act.clients import Clients
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.startup import DefinitionWait, log_form
 from pgherd.api.crd import crds
-from pgherd.controllers import registration
+from pgherd.controllers import registration, spread
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.controllers.dead_leaders import DeadLeaders
 from pgherd.controllers.forecasts import Forecasts
@@ -31,13 +31,14 @@ from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.rollout import Rollout
+from pgherd.controllers.silent_nodes import SilentNodes
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches, Scope
-from pgherd.kube.client import Kube, connect
+from pgherd.kube.client import Kube, Selection, connect
 from pgherd.kube.election import Election, LeaseSettings, lease_name
 from pgherd.kube.events import Recorder
 from pgherd.kube.queue import Priority, Queue, work
@@ -140,6 +141,7 @@ async def _operate(kube: Kube, options: Options) -> None:
                 group.create_task(live.follow(kube, controller.resync_all)),
                 group.create_task(served.run(_binding(kube, options, config), options.silence)),
                 group.create_task(_admit(kube, election, live, environment)),
+                group.create_task(_follow_nodes(controller, election, environment)),
             )
             writes = bool(config.enable_crd_registration)
             following_definitions = partial(
@@ -148,6 +150,20 @@ async def _operate(kube: Kube, options: Options) -> None:
             await election.run(lambda: _lead(controller, recorder, live, following_definitions))
             for task in following:
                 task.cancel()
+
+
+async def _follow_nodes(controller: Controller, election: Election, environment: Mapping[str, str]) -> None:
+    """React to nodes that fall silent or return. A standby only observes them."""
+    caches, kube = controller.observer.caches, controller.clients.kube
+
+    def leads() -> bool:
+        return election.fence.holds
+
+    async with asyncio.TaskGroup() as group:
+        group.create_task(SilentNodes(caches, kube, controller.reporter, controller.is_managed, leads).run())
+        if selector := environment.get(spread.VARIABLE):
+            own = Selection(election.settings.namespace, selector)
+            group.create_task(spread.Spread(caches, kube, own, leads).run())
 
 
 async def _admit(kube: Kube, election: Election, live: LiveConfiguration, environment: Mapping[str, str]) -> None:

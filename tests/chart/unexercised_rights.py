@@ -13,6 +13,7 @@ NOT_SEEN_HERE = {
     "create pods": "the check of spec.extensions",
     "delete pods": "a rolling update",
     "patch pods/resize": "a running pod gets more CPU",
+    "patch pods/status": "a node that falls silent",
     "delete postgresqls.acid.zalan.do": "a look into the past whose time is over",
     "patch pods": "annotations of the manifest",
     "get pods": "a superuser that cannot log in",
@@ -50,6 +51,7 @@ WITHOUT_CLUSTER_WIDE_RIGHTS = {
     "get customresourcedefinitions.apiextensions.k8s.io postgresqls.acid.zalan.do": "a deletion counts as meant",
     "list certificatesigningrequests.certificates.k8s.io": "pgherd login gives no logins, which is said in the log",
     "get priorityclasses.scheduling.k8s.io demo-pgherd-pod": "a missing one shows when a pod is refused",
+    "list leases.coordination.k8s.io": "pods of a silent node stay in their Services longer, which is said in the log",
     "list nodes": "primaries do not leave nodes that are drained, which is said in the log",
 }
 """Requests that are denied to an operator with only Roles, which works without them."""

@@ -101,6 +101,13 @@ and patch. Caching it needs list and watch.
 - apiGroups: [scheduling.k8s.io]
   resources: [priorityclasses]
   verbs: [get]
+# To take the pods of a silent node out of their Services. The heartbeats of nodes are Leases.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [list, watch]
+- apiGroups: [""]
+  resources: [pods/status]
+  verbs: [patch]
 # To move primaries off nodes that are being drained.
 - apiGroups: [""]
   resources: [nodes]

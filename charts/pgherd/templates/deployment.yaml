@@ -37,8 +37,17 @@ spec:
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 6 }}
+      tolerations:
+      {{- $tolerated := list }}
+      {{- range .Values.tolerations }}
+      - {{ toJson . }}
+      {{- if eq (.effect | default "NoExecute") "NoExecute" }}{{ $tolerated = append $tolerated (.key | default "") }}{{ end }}
+      {{- end }}
+      {{- /* Kubernetes' default would keep a pod on a lost node for 300 s. */}}
+      {{- range list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" }}
+      {{- if not (or (has . $tolerated) (has "" $tolerated)) }}
+      - {key: {{ . }}, operator: Exists, effect: NoExecute, tolerationSeconds: 10}
+      {{- end }}
       {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
@@ -48,6 +57,8 @@ spec:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
+        # Otherwise the pods that a rollout replaces would count, and both new ones could get the same node.
+        matchLabelKeys: [pod-template-hash]
         labelSelector:
           matchLabels: {{- include "pgherd.selector" . | nindent 12 }}
       {{- else if .Values.topologySpreadConstraints }}
@@ -74,6 +85,9 @@ spec:
         - {name: POSTGRES_OPERATOR_CONFIGURATION_OBJECT, value: {{ include "pgherd.configurationName" . | quote }}}
         {{- end }}
         - {name: OPERATOR_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+        {{- if and (kindIs "invalid" .Values.topologySpreadConstraints) (gt (int .Values.replicaCount) 1) }}
+        - {name: PGHERD_SPREAD, value: {{ include "pgherd.selector" . | replace ": " "=" | replace "\n" "," | quote }}}
+        {{- end }}
         {{- with include "pgherd.controllerID" . }}
         - {name: CONTROLLER_ID, value: {{ . | quote }}}
         {{- end }}

@@ -16,6 +16,7 @@ Caches:
 
 * ``caches.py``: all kinds; ``store.py``: the objects of one kind; ``informer.py``: keeps a store up to date
 * ``significance.py``: changes that trigger a reconcile; ``optional.py``: kinds whose CRD may not be installed
+* ``heartbeats.py``: nodes that are late to renew their Lease
 
 Scheduling:
 

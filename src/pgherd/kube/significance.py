@@ -118,4 +118,5 @@ SIGNIFICANCE: Mapping[str, Callable[[Any, Any], bool]] = {
     "Endpoints": _endpoints,
     "postgresql": _resource,
     "Node": _node,
+    "Lease": lambda _old, _new: False,  # only heartbeats of nodes are watched, and their store is polled
 }
