@@ -2,7 +2,7 @@
 
 Patroni itself only reports ``start failed`` or exits with a traceback. The operator reads the tag from the member's DCS
 entry. A failed bootstrap stops the container, so Kubernetes reports that reason
-(:mod:`pgherd_instance.main.termination_log`).
+(:mod:`pgherd_instance.main.termination_log`). If ``initdb`` fails, the reason is its error with its options.
 
 Until the logging collector runs, PostgreSQL's standard error goes through a pipe, which a thread copies to the
 container's log. Without a collector there is no pipe: it would carry the whole log, and a hung Patroni would block the
@@ -14,9 +14,10 @@ from __future__ import annotations
 import functools
 import re
 import sys
+import tempfile
 import threading
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -33,6 +34,11 @@ from pgherd_instance.patroni.startup_time import start_postmaster
 TAG = "start_failed"
 KEPT_LINES = 200
 DOWN = (PostgresqlState.START_FAILED, PostgresqlState.CRASHED, PostgresqlState.STOPPED)
+LONGEST_ERROR = 300
+"""Leaves room for the options in a termination message."""
+_PREFIX = re.compile(r"^(\S*initdb: (error: )?|\d{4}-\d\d-\d\d .*?(?=[A-Z]{3,}:  ))")
+_NOISE = re.compile(r"initdb: (removing|warning|hint: (Try|You can))|^Try |^child process")
+"""Lines of ``initdb`` that explain nothing. Times and paths are removed too, so that each attempt reads the same."""
 _COLLECTOR = re.compile(r"(?m)^\s*logging_collector\s*=?\s*'?(\w+)")
 
 
@@ -110,6 +116,32 @@ def install() -> None:
     postmaster.PostmasterProcess.start = staticmethod(launch_heard)
     Postgresql.start = start_heard
     Ha.get_effective_tags, Ha.cancel_initialization = with_reason, give_up
+    _report_initdb()
+
+
+def _report_initdb() -> None:
+    initdb = Postgresql.initdb
+
+    def initdb_heard(self: Any, *options: str, **others: Any) -> bool:
+        with tempfile.TemporaryFile() as errors:
+            done = bool(initdb(self, *options, **{"stderr": errors, **others}))
+            errors.seek(0)
+            output = errors.read()
+        sys.stderr.buffer.write(output)
+        sys.stderr.buffer.flush()
+        if not done:
+            termination_log.write(initdb_failure(output.decode("utf-8", "replace"), options))
+        return done
+
+    Postgresql.initdb = initdb_heard
+
+
+def initdb_failure(output: str, options: Sequence[str]) -> str:
+    """Describe a failed ``initdb``. The options follow its error, because some errors omit the rejected value."""
+    lines = [_PREFIX.sub("", line) for line in output.splitlines() if not _NOISE.search(line)]
+    error = termination_log.one_line(lines)[:LONGEST_ERROR] or "see the pod's log"
+    chosen = [option for option in options if not option.startswith(("--pwfile", "--username"))]
+    return termination_log.one_line([f"initdb failed: {error}", f"options: {' '.join(chosen)}" if chosen else ""])
 
 
 def has_collector(configuration: Path, data: Path) -> bool:
