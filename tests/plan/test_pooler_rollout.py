@@ -8,6 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from pgherd.desired.names import ServiceRole
+from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.facts.view import Condition
 from pgherd.facts.workloads import DeploymentStatus
 from pgherd.forecast.forecast import forecast
@@ -16,7 +18,7 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from pgherd.plan.steps import Apply
 from plan import statuses
-from plan.worlds import LEADER, NOW, lines, make_cluster
+from plan.worlds import LEADER, NOW, applied, lines, make_cluster
 
 POOLER = "acid-demo-pooler"
 APART = {"enable_pod_antiaffinity": True}
@@ -100,3 +102,12 @@ def test_pods_that_must_not_share_a_node_are_replaced_without_a_surge(pods: int)
 def test_the_only_pod_makes_room_only_if_the_scheduler_has_no_other_node() -> None:
     assert strategy(surging(1, options=APART)) is None
     assert strategy(surging(1, options=APART, extra=[pending(NO_NODE)]))["rollingUpdate"]["maxUnavailable"] == 1
+
+
+def test_an_operator_update_does_not_write_a_deployment_only_for_its_strategy() -> None:
+    """The write would replace the pods of a Deployment that was adopted with the Zalando operator's template."""
+    cluster = make_cluster([LEADER], spec=pooled(), options=APART)
+    released = desired_pooler_deployment(cluster.context, ServiceRole.MASTER)
+    del released["spec"]["strategy"]
+    children = {**cluster.observed.children, "Deployment": {POOLER: applied(released)}}
+    assert plan_cluster(replace(cluster, observed=replace(cluster.observed, children=children))).effects == ()

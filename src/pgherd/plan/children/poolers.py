@@ -21,7 +21,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.workloads import Deployment
-from pgherd.plan.apply import plan_apply
+from pgherd.plan.apply import difference, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods
@@ -68,13 +68,20 @@ def _rollouts(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _with_room(cluster: Cluster, manifest: Manifest) -> Manifest:
-    """Give up the surge once the scheduler reports that the old pod keeps the new one off a node."""
+    """Give up the surge once the scheduler reports that an old pod keeps the new one off a node.
+
+    Otherwise the strategy alone is no reason to write a Deployment. If that was adopted with the Zalando operator's
+    template, any write would replace its pods.
+    """
     name = manifest["metadata"]["name"]
     is_crowded = any(
         pooler.name == name and pooler.rolling and "anti-affinity" in pooler.trouble
         for pooler in cluster.observed.poolers
     )
-    return {**manifest, "spec": {**manifest["spec"], "strategy": ONE_AT_A_TIME}} if is_crowded else manifest
+    if is_crowded:
+        return {**manifest, "spec": {**manifest["spec"], "strategy": ONE_AT_A_TIME}}
+    plain = {**manifest, "spec": {key: value for key, value in manifest["spec"].items() if key != "strategy"}}
+    return manifest if difference(cluster.live(manifest), plain, cluster.observed.learned) else plain
 
 
 def _flagged_pods(cluster: Cluster) -> Iterator[Step]:
