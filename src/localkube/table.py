@@ -15,7 +15,7 @@ from localkube.registry import Kind
 from localkube.store import Stored
 
 Cell = Callable[[Object], Any]
-_STEP = re.compile(r"\[(\d+)\]|([^.\[\]]+)")
+_STEP = re.compile(r'\[\?\(@\.(?P<key>\w+) *== *"(?P<value>[^"]*)"\)\]|\[(?P<index>\d+)\]|(?P<name>[^.\[\]]+)')
 
 
 def age(text: str | None, until: datetime | None = None) -> str:
@@ -30,13 +30,17 @@ def age(text: str | None, until: datetime | None = None) -> str:
 
 
 def path(text: str, absent: Any = "") -> Cell:
-    """A JSONPath of the simple kind that printer columns use: names and indexes."""
-    steps = [found[1] or found[2] for found in _STEP.finditer(text)]
+    """A JSONPath of the simple kind that printer columns use: names, indexes, and the first item with a value."""
+    steps = list(_STEP.finditer(text))
 
     def cell(obj: Object) -> Any:
         here: Any = obj
-        for step in steps:
-            if isinstance(here, list):
+        for found in steps:
+            step = found["index"] or found["name"] or ""
+            if isinstance(here, list) and found["key"]:
+                items = (item for item in here if isinstance(item, dict))
+                here = next((item for item in items if item.get(found["key"]) == found["value"]), None)
+            elif isinstance(here, list):
                 here = here[int(step)] if step.isdigit() and int(step) < len(here) else None
             else:
                 here = here.get(step) if isinstance(here, dict) else None

@@ -1,4 +1,4 @@
-"""The columns that kubectl and ``pgherd get`` show of a cluster: name, type, path.
+"""The columns that kubectl and ``pgherd get`` show of a cluster: name, type, path; and its first status.
 
 They stand outside :mod:`pgherd.api`, whose models take longer to import than a list takes to print.
 """
@@ -14,4 +14,12 @@ POSTGRESQL_COLUMNS = (
     ("Memory-Request", "string", ".spec.resources.requests.memory"),
     ("Age", "date", ".metadata.creationTimestamp"),
     ("Status", "string", ".status.PostgresClusterStatus"),
+    ("Ready", "string", '.status.conditions[?(@.type=="Ready")].status'),
+    ("Ready-Members", "integer", ".status.readyMembers"),
+    ("Primary", "string", ".status.primary"),
+    ("Running-Version", "string", ".status.runningVersion"),
 )
+"""The Zalando operator's columns keep their positions. The added ones show what runs."""
+
+UNPROCESSED = {"observedGeneration": 0}
+"""Default status of a new cluster. Without a generation that differs, Helm and Flux would take it for healthy."""

@@ -29,7 +29,7 @@ def expected(path: str, kind: str, constraints: dict[str, Any], default: Any) ->
     changed = dict(constraints)
     for entry in entries(path):
         changed |= entry.schema
-    kind = changed.pop("type", kind)
+    kind, default = changed.pop("type", kind), changed.pop("default", default)
     return Node(kind, {key: value for key, value in changed.items() if value is not None}, default)
 
 
@@ -134,6 +134,10 @@ def test_names_columns_and_subresources() -> None:
         ("Memory-Request", "string", ".spec.resources.requests.memory"),
         ("Age", "date", ".metadata.creationTimestamp"),
         ("Status", "string", ".status.PostgresClusterStatus"),
+        ("Ready", "string", '.status.conditions[?(@.type=="Ready")].status'),
+        ("Ready-Members", "integer", ".status.readyMembers"),
+        ("Primary", "string", ".status.primary"),
+        ("Running-Version", "string", ".status.runningVersion"),
     ]
     assert [one["name"] for one in columns(configuration)] == [
         "Image",

@@ -40,7 +40,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     done = await server.pgherd("get")
     header, row = done.out.splitlines()
     desired = ["NAME", "TEAM", "VERSION", "PODS", "VOLUME", "CPU-REQUEST", "MEMORY-REQUEST", "AGE", "STATUS"]
-    assert header.split() == desired
+    assert header.split() == [*desired, "READY", "READY-MEMBERS", "PRIMARY", "RUNNING-VERSION"]
     cells = row.split()
     assert cells[:5] == ["acid-minimal-cluster", "acid", "18", "2", "1Gi"]
     assert cells[-1] == "Running"
@@ -48,7 +48,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     assert "\x1b" not in done.out
     asleep = {"conditions": [{"type": "Ready", "status": "False", "reason": "Hibernated"}]}
     await server.kube.patch(POSTGRESQLS.at("default", "acid-minimal-cluster"), {"status": asleep}, subresource="status")
-    assert (await server.pgherd("get")).out.split()[-1] == "Hibernated"
+    assert (await server.pgherd("get")).out.split()[-2:] == ["Hibernated", "False"]
     listed = yaml.safe_load((await server.pgherd("get", "-o", "yaml")).out)
     assert [one["metadata"]["name"] for one in listed["items"]] == ["acid-minimal-cluster"]
     empty = await server.pgherd("get", "-n", "nowhere")

@@ -5,7 +5,16 @@ from datetime import UTC, datetime, timedelta
 
 from msgspec import structs
 
-from pgherd.history.failovers import NO_CHANGE, note_failovers, read_changes, timelines
+from pgherd.history.failovers import (
+    NO_CHANGE,
+    REQUESTED,
+    Leadership,
+    new_failovers,
+    note_failovers,
+    note_leadership,
+    read_changes,
+    timelines,
+)
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
 from pgherd.history.sentences import outcome, reason, reasons, summary
 from pgherd.plan.steps import Impact
@@ -110,3 +119,25 @@ def test_a_returning_primary_is_not_reported_as_another_member() -> None:
         "demo-1 stopped and became the leader again (timeline 3)",
     )
     assert list(reasons(entry)) == [reason(entry)]
+
+
+def test_the_first_failover_names_the_old_primary() -> None:
+    """Patroni's history has only the new one."""
+    before = note_leadership(Ledger(), Leadership(NO_CHANGE, "demo-0", 1), NOW)
+    assert note_leadership(before, Leadership(NO_CHANGE, "demo-1", 2), NOW) == before, "Patroni has not written it yet"
+    after = note_leadership(before, Leadership(patronis((1, NOW)), "demo-1", 2), NOW)
+    assert [cause.note for cause in new_failovers(before, after)] == ["demo-1 took over from demo-0 (timeline 2)"]
+    assert new_failovers(after, note_leadership(after, Leadership(patronis((1, NOW)), "demo-1", 2), NOW)) == ()
+
+
+def test_the_first_failover_after_an_upgrade_is_reported() -> None:
+    upgraded = note_leadership(Ledger(timeline=5, leader="demo-1"), Leadership(NO_CHANGE, "demo-0", 1), NOW)
+    after = note_leadership(upgraded, Leadership(patronis((1, NOW))), NOW)
+    assert notes(after) == ["demo-1 took over from demo-0 (timeline 2)"]
+
+
+def test_a_switchover_through_patroni_is_recorded_as_requested() -> None:
+    asked = note_leadership(Ledger(timeline=1, leader="demo-0"), Leadership(NO_CHANGE, hands_over="demo-0"), NOW)
+    switched = note_leadership(asked, Leadership(patronis((1, NOW)), hands_over="demo-0"), NOW)
+    failed = note_leadership(switched, Leadership(patronis((1, NOW), (2, NOW))), NOW)
+    assert [cause.by for cause in new_failovers(asked, failed)] == [REQUESTED, ""]

@@ -120,7 +120,7 @@ def test_a_broken_template_costs_one_replica_and_its_correction_repairs_it() -> 
     assert [instance.trouble for instance in instances] == ["", "ErrImagePull", ""]
     assert sum(instance.is_healthy for instance in instances) == 2
     assert life.world.observed.leader is not None
-    assert life.status["PostgresClusterStatus"] == "Updating"
+    assert life.status["PostgresClusterStatus"] == "UpdateFailed"
     life.change(**LAST)
     life.settle()
     assert_desired_state(life)

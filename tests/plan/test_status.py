@@ -85,6 +85,8 @@ def test_a_member_that_becomes_unhealthy_is_not_an_update() -> None:
     assert conditions(LEADER, CRASHING) == HEALTHY | {
         "Degraded": f"True MembersUnhealthy: acid-demo-1 is not healthy ({trouble})",
         "ReplicaService": ANY,
+        "Reconciling": f"True Recovering: acid-demo-1 is not healthy ({trouble})",
+        "Stalled": f"Unknown Failing: acid-demo-1 is not healthy ({trouble})",
     }
     assert conditions(LEADER, ABSENT, spec={"numberOfInstances": 2})["Degraded"] == (
         "True MembersUnhealthy: 1 of 2 members do not exist"
@@ -132,6 +134,7 @@ def test_an_unusable_manifest_reports_nothing_about_its_members() -> None:
     assert told(status) == {kind: text for kind, text in HEALTHY.items() if kind != "ReplicaService"} | {
         "ConfigurationValid": "False Invalid: spec.volume.size: is no quantity (is 5Gb)",
         "Progressing": "False Invalid: nothing is changed until the manifest can be used",
+        "Stalled": "True Invalid: spec.volume.size: is no quantity (is 5Gb)",
     }
     assert derive_status(broken(""), NOW)["PostgresClusterStatus"] == "CreateFailed"
 
@@ -207,7 +210,9 @@ def test_transition_times_change_only_with_the_status_of_a_condition() -> None:
     assert again == first
     unhealthy = derive_status(account([LEADER, CRASHING], previous=first), NOW)
     times = {one["type"]: one["lastTransitionTime"] for one in unhealthy["conditions"]}
-    assert times == dict.fromkeys(HEALTHY, THEN) | {"Degraded": NOW, "ReplicaService": NOW}
+    assert times == dict.fromkeys(HEALTHY, THEN) | dict.fromkeys(
+        ("Degraded", "ReplicaService", "Reconciling", "Stalled"), NOW
+    )
 
 
 def test_the_same_facts_give_the_same_status() -> None:

@@ -120,7 +120,8 @@ def test_a_fluctuating_number_does_not_change_the_status(
 ) -> None:
     before = derive_status(account(one, **around), THEN)
     assert told(before)["Progressing" if around else "Degraded"].startswith("True ")
-    assert same(before, derive_status(account(other, previous=before, **around), NOW))
+    before = derive_status(account(one, previous=before, **around), NOW)  # an error that has lasted is a failure
+    assert same(before, derive_status(account(other, previous=before, **around), "2026-03-02T12:05:00Z"))
 
 
 def test_the_message_for_a_container_that_waits_for_its_restart() -> None:

@@ -2430,6 +2430,19 @@ spec:
               PostgresClusterStatus:
                 type: string
                 description: 'Summary: Creating, Updating, Running, or the kind of failure.'
+              rolledOutGeneration:
+                type: integer
+                format: int64
+                description: The generation last rolled out.
+              readyMembers:
+                type: integer
+                description: Number of healthy members.
+              primary:
+                type: string
+                description: Pod of the primary or standby leader; empty if there is none.
+              runningVersion:
+                type: string
+                description: Major version that runs; empty if no server answers.
               observedGeneration:
                 type: integer
                 format: int64
@@ -2471,8 +2484,8 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
             x-kubernetes-preserve-unknown-fields: true
-            required:
-            - PostgresClusterStatus
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Team
       type: string
@@ -2498,3 +2511,15 @@ spec:
     - name: Status
       type: string
       jsonPath: .status.PostgresClusterStatus
+    - name: Ready
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+    - name: Ready-Members
+      type: integer
+      jsonPath: .status.readyMembers
+    - name: Primary
+      type: string
+      jsonPath: .status.primary
+    - name: Running-Version
+      type: string
+      jsonPath: .status.runningVersion

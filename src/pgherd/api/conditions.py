@@ -19,15 +19,15 @@ class ClusterStatus(StrEnum):
     CREATING = "Creating"
     """A new cluster is being created."""
     UPDATING = "Updating"
-    """A change is being applied."""
+    """A change is being applied, or members are being restarted."""
     RUNNING = "Running"
-    """The last create, update or sync succeeded."""
+    """The last create, update or sync succeeded, and the cluster serves or is meant to have no members."""
     CREATE_FAILED = "CreateFailed"
     """Creation failed, or a new object cannot be read."""
     UPDATE_FAILED = "UpdateFailed"
     """At least one part of a change failed, or the changed object cannot be read."""
     SYNC_FAILED = "SyncFailed"
-    """A sync failed, or the object cannot be read otherwise."""
+    """A sync failed, the cluster takes no writes or is stalled, or the object cannot be read otherwise."""
     INVALID = "Invalid"
     """The name breaks the rule of ``enable_team_id_clustername_prefix``; the cluster is not managed."""
 
@@ -67,6 +67,10 @@ class ConditionType(StrEnum):
     """PostgreSQL's logs reach their bucket. Only clusters with ``log_s3_bucket`` and pgherd's image have it."""
     REPLICATION_SLOTS = "ReplicationSlots"
     """The primary has the slots of the manifest, and no other logical slot. Present only if there is such a slot."""
+    RECONCILING = "Reconciling"
+    """The manifest is not rolled out yet, or the cluster is recovering. Present only while that is so."""
+    STALLED = "Stalled"
+    """The cluster or its last change has failed. Unknown while a problem may still pass; absent without one."""
     ISOLATED = "Isolated"
     """Copied subscriptions or scheduled jobs are off. Present only while they are, or should be."""
 
@@ -92,6 +96,10 @@ class Reason(StrEnum):
     BLOCKED = "Blocked"
     OTHERS_FIRST = "OthersFirst"
     AS_WANTED = "AsWanted"
+    RECOVERING = "Recovering"
+    REFUSED = "Refused"
+    FAILING = "Failing"
+    UNHEALTHY = "Unhealthy"
     STEP_FAILED = "StepFailed"
     MEMBERS_UNHEALTHY = "MembersUnhealthy"
     POOLERS_UNHEALTHY = "PoolersUnhealthy"
@@ -238,6 +246,18 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.SLOT_MISSING: "a slot is missing or unusable; the message names the field and the cause",
         Reason.SLOT_UNDECLARED: "a client's logical slot is not in spec.patroni.slots, so a switchover loses it",
         Reason.UNKNOWN: "the operator cannot read the primary's slots",
+    },
+    ConditionType.RECONCILING: {
+        Reason.CREATING: "the cluster is being created",
+        Reason.UPDATING: "a change is being rolled out, or waits for a maintenance window",
+        Reason.RECOVERING: "no change is under way, but members or poolers are not healthy",
+    },
+    ConditionType.STALLED: {
+        Reason.INVALID: "the manifest cannot be used",
+        Reason.REFUSED: "a change needs the user's action; the message says which",
+        Reason.BLOCKED: "a change is held back, and nothing is under way that would end this",
+        Reason.FAILING: "a step, a member or a pooler reports an error",
+        Reason.UNHEALTHY: "members or poolers are not healthy, and no error is known",
     },
     ConditionType.ISOLATED: {
         Reason.TURNED_OFF: "the message names what is off, and how to turn it on",

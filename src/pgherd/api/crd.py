@@ -19,7 +19,7 @@ from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
 from pgherd.api.schema import structural
 from pgherd.api.types import GROUP
-from pgherd.columns import POSTGRESQL_COLUMNS
+from pgherd.columns import POSTGRESQL_COLUMNS, UNPROCESSED
 
 LABELS = {"app.kubernetes.io/name": "postgres-operator"}
 CATEGORIES = ("all",)
@@ -125,7 +125,15 @@ def _names(kind: str, plural: str, short: str, categories: Sequence[str]) -> dic
 def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
     """``postgresqls.acid.zalan.do``; the kind is all lower case."""
     summary = {"type": "string", "description": "Summary: Creating, Updating, Running, or the kind of failure."}
-    status = _status(PostgresClusterStatus=summary) | {"required": ["PostgresClusterStatus"]}
+    status = _status(
+        PostgresClusterStatus=summary,
+        rolledOutGeneration={"type": "integer", "format": "int64", "description": "The generation last rolled out."},
+        readyMembers={"type": "integer", "description": "Number of healthy members."},
+        primary={"type": "string", "description": "Pod of the primary or standby leader; empty if there is none."},
+        runningVersion={"type": "string", "description": "Major version that runs; empty if no server answers."},
+    )
+    # The summary is not required, because the default must lack it: Argo CD takes an unknown word for a failure.
+    status["default"] = dict(UNPROCESSED)
     schema = _object("spec", structural(PostgresqlSpec), "Desired state of one PostgreSQL cluster.", status)
     names = _names("postgresql", "postgresqls", "pg", categories)
     return _definition(names, schema, _columns(*POSTGRESQL_COLUMNS))

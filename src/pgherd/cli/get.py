@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
@@ -18,6 +19,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 
 STATUS = ".status.PostgresClusterStatus"
+_CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(\w+)"\)\]\.status')
 
 
 async def show(invocation: Invocation, names: list[str], everywhere: bool, form: Format) -> None:
@@ -37,7 +39,7 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
             "NAME",
             *(column.upper() for column, _, _ in POSTGRESQL_COLUMNS),
         ]
-        headers += ["READY", "MESSAGE"] if form is Format.WIDE else []
+        headers += ["MESSAGE"] if form is Format.WIDE else []
         output.table(headers, [_row(obj, everywhere, form) for obj in clusters])
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
@@ -64,24 +66,28 @@ def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
     metadata = obj["metadata"]
     cells = [*([metadata["namespace"]] if everywhere else []), metadata["name"]]
     for _, kind, path in POSTGRESQL_COLUMNS:
-        value = _status(obj) if path == STATUS else at_path(obj, path)
+        value = _value(obj, path)
         cells.append(age(str(value)) if kind == "date" and value else "" if value is None else str(value))
     if form is Format.WIDE:
-        conditions = conditions_of(obj)
-        ready = conditions.get("Ready", {})
-        cells += [ready.get("status", ""), "; ".join(problem_messages(conditions))]
+        cells.append("; ".join(problem_messages(conditions_of(obj))))
     return cells
+
+
+def _value(obj: Object, path: str) -> object:
+    if condition := _CONDITION.fullmatch(path):
+        return conditions_of(obj).get(condition[1], {}).get("status")
+    return _status(obj) if path == STATUS else at_path(obj, path)
 
 
 def _status(obj: Object) -> object:
     """The status column.
 
-    ``Running`` only means that the last change succeeded, so a cluster that is not ready or slow shows that instead.
+    A cluster that is not ready or slow shows the reason instead, unless a change is under way or has failed.
     """
     summary, conditions = at_path(obj, STATUS), conditions_of(obj)
     problems = (conditions.get(kind, {}) for kind in ("Ready", "Responsive"))
     reason = next((problem.get("reason") for problem in problems if problem.get("status") == "False"), None)
-    return reason if summary == "Running" and reason else summary
+    return reason if summary in ("Running", "SyncFailed") and reason else summary
 
 
 def _without_managers(obj: Mapping[str, Any]) -> dict[str, Any]:

@@ -37,6 +37,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         "BackedUp": "True",
         "BackupProved": "True",
         "ReplicationSlots": "True",
+        "LogsShipped": "True",
     }
     return [
         str(conditions[kind]["message"])

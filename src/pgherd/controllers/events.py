@@ -1,9 +1,11 @@
-"""Steps → Kubernetes events on the resource, with the Zalando operator's types and reasons (spec lifecycle 0.3)."""
+"""Steps and failovers → events on the resource, with the Zalando operator's reasons if it has one (lifecycle 0.3)."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pgherd.history.failovers import REQUESTED
+from pgherd.history.ledger import Cause
 from pgherd.plan.databases.rotation_steps import PublishLogin
 from pgherd.plan.deletion.tear_down import ALL_GONE, DELETED, RELEASE
 from pgherd.plan.members.resize import ResizePod
@@ -72,6 +74,16 @@ def _reason(step: Step) -> str:
         case Impact.DESTROY if step.reason == DELETED:
             return "Delete"
     return "Update"
+
+
+def failover_event(cause: Cause) -> EventMessage | None:
+    """Return the event for a leader change that no step caused; None if the same member leads again."""
+    if cause.led_before:
+        return None
+    when = f" at {cause.at:%Y-%m-%d %H:%M:%S} UTC" if cause.at else ""
+    if cause.by == REQUESTED:
+        return EventMessage("Switchover", f"{cause.note}{when}, as requested through {REQUESTED}")
+    return EventMessage("Failover", f"{cause.note}{when}", "Warning")
 
 
 def failure_reason(summary: str) -> str:

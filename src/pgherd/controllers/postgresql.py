@@ -167,7 +167,7 @@ class Controller:
             self.counters.forget(key)
         errors = [failure.error for failures in outcome.failed.values() for failure in failures]
         try:
-            await self.reporter.report(planned, outcome, self.queue.failures(key))
+            target = await self.reporter.report(planned, outcome, self.queue.failures(key)) or target
         except Fenced:
             raise
         except PgherdError as refusal:
@@ -177,7 +177,7 @@ class Controller:
             errors.append(unwritten)
         await self.rollout.end(planned)
         self._settle(planned, gone=resource is None)
-        end = PassEnd(errors, changed=bool(outcome.done), heard=heard)
+        end = PassEnd(errors, changed=bool(outcome.done), heard=heard, resource=target)
         schedule(self.queue, planned, end)
         self.unfinished.follow(planned, end)
         return result

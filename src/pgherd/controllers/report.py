@@ -7,23 +7,25 @@ status is worse than one that is a few seconds late.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import islice
 
 from pgherd.act.outcome import Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus, Reason
-from pgherd.controllers.events import EventMessage, event_of, failure_reason
+from pgherd.controllers.events import EventMessage, event_of, failover_event, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.shared_objects import ObjectReference
+from pgherd.history.ledger import Cause
 from pgherd.kube.client import Kube
 from pgherd.kube.events import BURST, Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
+from pgherd.plan.replica_service import LEFT_OUT
 from pgherd.plan.status import Status, derive_status, same
 from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
@@ -33,7 +35,16 @@ steps_logger = logging.getLogger("pgherd.controllers.postgresql")
 """Users select the steps in the JSON log by this name."""
 
 PATIENCE = 3
-_ALARMS = ("ReplicaService", "DiskSpace", "Responsive", "Archiving", "BackedUp", "BackupProved", "ReplicationSlots")
+_ALARMS = (
+    "ReplicaService",
+    "DiskSpace",
+    "Responsive",
+    "Archiving",
+    "BackedUp",
+    "BackupProved",
+    "ReplicationSlots",
+    "LogsShipped",
+)
 """Conditions that also raise a warning event when they are False, unless the manifest asks for that."""
 
 
@@ -69,6 +80,11 @@ class Reporter:
         """Log the start of a step, and record its event if it has one."""
         steps_logger.info("%s: %s (%s)", observed.key, step.describe(), step.reason)
         if (message := event_of(step)) is not None:
+            self.tell(observed, message)
+
+    def tell_failovers(self, observed: Observed, failovers: Iterable[Cause]) -> None:
+        """Record an event for each change of the primary that the operator did not cause."""
+        for message in filter(None, map(failover_event, failovers)):
             self.tell(observed, message)
 
     async def report(self, planned: PlannedPass, outcome: Outcome, failures_before: int) -> PostgresqlResource | None:
@@ -118,16 +134,13 @@ def _events(planned: PlannedPass, previous: Status, status: Status) -> Iterator[
     before, after = previous.get("PostgresClusterStatus", ""), status["PostgresClusterStatus"]
     if after == ClusterStatus.CREATING and not before:
         yield EventMessage("Create", "the cluster is being created")
-    if after in (*FAILED, ClusterStatus.INVALID):
-        faults = [
-            condition["message"] for condition in status["conditions"] if condition["message"] and _is_bad(condition)
-        ]
+    if after in (*FAILED, ClusterStatus.INVALID) and (faults := _faults(status)):
         reason = "Delete" if is_deleting(planned.observed) else failure_reason(after)
         yield EventMessage(reason, "; ".join(faults), "Warning")
     for condition in status["conditions"]:
-        is_alarm = condition["type"] in _ALARMS and condition["status"] == "False"
-        is_alarm = is_alarm and condition["reason"] != Reason.SINGLE_MEMBER
-        if is_alarm and condition["message"] != _message(previous, condition["type"]):
+        kind = condition["type"]
+        is_known = _is_alarm(previous, kind) and condition["message"] == _message(previous, kind)
+        if _is_alarm(status, kind) and not is_known:
             yield EventMessage(condition["reason"], condition["message"], "Warning")
     for blocked in planned.plan.blocked:
         if blocked.alarm and str(blocked) not in _message(previous, "Progressing"):
@@ -137,12 +150,33 @@ def _events(planned: PlannedPass, previous: Status, status: Status) -> Iterator[
             yield EventMessage(advice.reason, advice.message, "Warning")
 
 
+def _faults(status: Status) -> list[str]:
+    """Return why a cluster has failed. A short time without a primary, as in a switchover, is worth no event."""
+    invalid, degraded = _condition(status, "ConfigurationValid"), _condition(status, "Degraded")
+    if invalid["status"] == "False" or degraded["reason"] == Reason.STEP_FAILED:
+        return [one["message"] for one, bad in ((degraded, "True"), (invalid, "False")) if one["status"] == bad]
+    problem = _condition(status, "Stalled")
+    # A refusal has the event of its blocked change.
+    return [problem["message"]] if problem.get("status") == "True" and problem["reason"] != Reason.REFUSED else []
+
+
+def _is_alarm(status: Status, kind: str) -> bool:
+    condition = _condition(status, kind)
+    if kind not in _ALARMS or condition.get("status") != "False" or condition.get("reason") == Reason.SINGLE_MEMBER:
+        return False
+    if kind != "ReplicaService":
+        return True
+    # Each switchover or restart leaves a cluster of two without a replica for a moment.
+    problem = _condition(status, "Stalled")
+    if problem.get("status") == "True" or problem.get("reason") == Reason.FAILING:
+        return True
+    return not _condition(status, "Reconciling") and LEFT_OUT in condition.get("message", "")
+
+
+def _condition(status: Status, kind: str) -> Mapping[str, str]:
+    """The condition of this type; empty if there is none."""
+    return next((condition for condition in status.get("conditions") or () if condition.get("type") == kind), {})
+
+
 def _message(status: Status, kind: str) -> str:
-    """The message of the condition of this type."""
-    conditions = status.get("conditions") or ()
-    return next((str(condition.get("message", "")) for condition in conditions if condition.get("type") == kind), "")
-
-
-def _is_bad(condition: dict[str, str]) -> bool:
-    bad = {"ConfigurationValid": "False", "Degraded": "True"}
-    return bad.get(condition["type"]) == condition["status"]
+    return _condition(status, kind).get("message", "")

@@ -12,11 +12,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from pgherd.api.conditions import ConditionType
 from pgherd.api.operation import Phase
 from pgherd.controllers.report import is_transient
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
+from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
 from pgherd.plan.operations import transfer
@@ -42,11 +44,13 @@ class PassEnd:
     """The results of a pass that affect scheduling.
 
     ``changed`` is True if a step ran. ``heard`` is True after an event that Patroni may not have seen yet.
+    ``resource`` is the cluster with the status that this pass leaves.
     """
 
     errors: Sequence[PgherdError] = ()
     changed: bool = False
     heard: bool = False
+    resource: PostgresqlResource | None = None
 
 
 def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
@@ -57,6 +61,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = OPERATION
     if pause is None and planned.unsettled:
         pause = UNHEALTHY_INTERVAL
+    if pause is None or pause > UNHEALTHY_INTERVAL:
+        pause = UNHEALTHY_INTERVAL if _may_stall(end.resource) else pause
     has_grants = planned.context is not None and planned.context.postgresql.spec.grants
     if pause is None and (has_grants or planned.observed.recipients):
         pause = LISTED
@@ -76,6 +82,12 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         queue.add_after(key, seconds)
     for error in end.errors:
         logger.log(logging.INFO if is_transient(error) else logging.WARNING, "%s: %s", key, error)
+
+
+def _may_stall(resource: PostgresqlResource | None) -> bool:
+    """True while a problem is timed. No event announces that it has lasted long enough to count as a failure."""
+    problem = resource.condition(ConditionType.STALLED) if resource is not None else None
+    return problem is not None and problem["status"] == "Unknown"
 
 
 def _time_left(planned: PlannedPass) -> float | None:

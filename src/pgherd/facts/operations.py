@@ -22,6 +22,10 @@ class OperationStep(Part, frozen=True, kw_only=True):
         return now - datetime.fromisoformat(self.start_time) if self.start_time else timedelta()
 
 
+REPLACES_DATA = ("Upgrade", "Revert", "Restore")
+"""Actions that stop the members and start them on other data."""
+
+
 class OperationSpec(Part, frozen=True, kw_only=True):
     """Described in :mod:`pgherd.api.operation`."""
 

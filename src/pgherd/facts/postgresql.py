@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import force_setattr
 
+from pgherd.columns import UNPROCESSED
 from pgherd.facts.view import EMPTY, View
 
 CONTROLLER = "acid.zalan.do/controller"
@@ -16,6 +17,9 @@ CONTROLLER = "acid.zalan.do/controller"
 
 SETTLED = ("Running", "SyncFailed")
 """Status values of a cluster that has been fully reconciled at least once."""
+
+ROLLED_OUT = "rolledOutGeneration"
+"""Field of the status with the last generation of the manifest that was rolled out completely."""
 
 
 class PostgresqlResource(View, frozen=True, kw_only=True):
@@ -40,13 +44,15 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         if not isinstance(status, dict):
             return not status
         handled = status.get("observedGeneration", self.metadata.generation) == self.metadata.generation
-        return not handled or status.get("PostgresClusterStatus", "") not in SETTLED
+        # The summary is also ``Updating`` while members restart for other causes.
+        is_rolled_out = status.get(ROLLED_OUT) == self.metadata.generation
+        return not handled or not (is_rolled_out or status.get("PostgresClusterStatus", "") in SETTLED)
 
     @property
     def loses_conditions(self) -> bool:
         """True if there is a status without conditions: the API server drops them, as its definition lacks them."""
         status = msgspec.json.decode(self.status)
-        return isinstance(status, dict) and bool(status) and not status.get("conditions")
+        return isinstance(status, dict) and status not in ({}, UNPROCESSED) and not status.get("conditions")
 
     def true_since(self, condition: str) -> datetime | None:
         """Since when a condition of the status is True; None when it is not."""

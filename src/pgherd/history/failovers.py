@@ -15,6 +15,8 @@ from datetime import UTC, datetime, timedelta
 import msgspec
 
 from pgherd.facts.differences import Difference
+from pgherd.facts.observed import Observed
+from pgherd.facts.operations import REPLACES_DATA
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 
 _TIMELINES = "history"
@@ -22,6 +24,22 @@ _INITIALIZED = "initialize"
 NO_CHANGE = "[]"
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
+REQUESTED = "Patroni's API"
+"""``Cause.by`` of a leader change that a client asked Patroni for, as ``patronictl switchover`` does."""
+
+
+@dataclass(frozen=True)
+class Leadership:
+    """One observation of who leads.
+
+    ``timelines`` is Patroni's history (:func:`timelines`). ``primary`` and its ``timeline`` are set if the leader
+    answers as a primary. ``hands_over`` is the member that Patroni is asked to switch over from.
+    """
+
+    timelines: str
+    primary: str = ""
+    timeline: int = 0
+    hands_over: str = ""
 
 
 @dataclass(frozen=True)
@@ -45,6 +63,59 @@ def timelines(annotations: Mapping[str, str]) -> str:
     return annotations.get(_TIMELINES) or (NO_CHANGE if annotations.get(_INITIALIZED) else "")
 
 
+def leadership_of(observed: Observed, now: datetime) -> Leadership:
+    """Read Patroni's objects and the leader's answer. That answer is ignored while an operation replaces the data."""
+    request = _annotations(observed, "failover")
+    hands_over = request.get("leader", "") if _is_due(request.get("scheduled_at", ""), now) else ""
+    history = timelines(_annotations(observed, "config"))
+    status = observed.leader.status if observed.leader is not None else None
+    replaces_data = any(
+        not operation.is_finished and operation.status.steps and operation.spec.action in REPLACES_DATA
+        for operation in observed.operations or ()
+    )
+    if replaces_data or status is None or status.role != "primary" or not isinstance(status.timeline, int):
+        return Leadership(history, hands_over=hands_over)
+    return Leadership(history, status.name, status.timeline, hands_over)
+
+
+def _annotations(observed: Observed, part: str) -> Mapping[str, str]:
+    children = (observed.child(kind, f"{observed.key.name}-{part}") for kind in ("ConfigMap", "Endpoints"))
+    return next((child.metadata.annotations for child in children if child is not None), {})
+
+
+def _is_due(time: str, now: datetime) -> bool:
+    try:
+        return not time or datetime.fromisoformat(time) <= now
+    except (ValueError, TypeError):
+        return False
+
+
+def note_leadership(ledger: Ledger, seen: Leadership, now: datetime) -> Ledger:
+    """Record the failovers, and what is needed to describe the next one."""
+    if not seen.timelines:
+        return ledger
+    changes = read_changes(seen.timelines)
+    ledger = note_failovers(ledger, changes, now)
+    # A primary on a higher timeline has just been promoted. Its row in Patroni's history follows.
+    is_new_data = not changes and seen.timeline < ledger.timeline
+    if seen.primary and (is_new_data or seen.timeline == ledger.timeline or not ledger.leader):
+        timeline = seen.timeline if is_new_data else ledger.timeline
+        ledger = msgspec.structs.replace(ledger, timeline=timeline, leader=seen.primary)
+    if seen.hands_over and seen.hands_over == ledger.leader:
+        ledger = msgspec.structs.replace(ledger, requested=now)
+    return ledger
+
+
+def new_failovers(before: Ledger, after: Ledger) -> tuple[Cause, ...]:
+    """Return the leader changes that only ``after`` has."""
+    known = {(cause.note, cause.at) for cause in _failovers(before)}
+    return tuple(cause for cause in _failovers(after) if (cause.note, cause.at) not in known)
+
+
+def _failovers(ledger: Ledger) -> Iterator[Cause]:
+    return (cause for entry in ledger.entries for cause in entry.causes if cause.origin is Origin.FAILOVER)
+
+
 def read_changes(text: str) -> tuple[TimelineChange, ...]:
     """Parse the timeline history, oldest first. Invalid text gives no changes."""
     try:
@@ -64,20 +135,23 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
     The first observation of a cluster only stores its timeline.
     """
     newest = max((change.timeline for change in changes), default=1)
+    leaders = {change.timeline: change.leader for change in changes}
     if changes and newest < ledger.timeline:
         # An upgrade, restore or rollback replaced the data, so the next failover has a lower timeline number.
-        return msgspec.structs.replace(ledger, timeline=newest)
+        return msgspec.structs.replace(ledger, timeline=newest, leader=leaders[newest])
     if newest <= ledger.timeline:
         return ledger
     if ledger.timeline:
-        leaders = {change.timeline: change.leader for change in changes}
+        previous = ledger.leader
         explained = set(_explained(ledger, changes, now))
         for change in changes:
-            if change.timeline in explained or _is_of_creation(ledger, change.at or now):
+            if change.timeline <= ledger.timeline:
                 continue
-            if change.timeline > ledger.timeline:
-                ledger = _add(ledger, change, leaders.get(change.timeline - 1, ""), now)
-    return msgspec.structs.replace(ledger, timeline=newest)
+            if change.timeline not in explained and not _is_of_creation(ledger, change.at or now):
+                ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
+            previous = change.leader
+            ledger = msgspec.structs.replace(ledger, requested=None)
+    return msgspec.structs.replace(ledger, timeline=newest, leader=leaders.get(newest, ""))
 
 
 def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Iterator[int]:
@@ -109,7 +183,8 @@ def _add(ledger: Ledger, change: TimelineChange, previous: str, now: datetime) -
     if previous and previous == change.leader:
         note = f"{previous} stopped and became the leader again (timeline {change.timeline})"
     leaders = (Difference("leader", previous, change.leader),) if previous and change.leader else ()
-    cause = Cause(Origin.FAILOVER, leaders, at=change.at, note=note)
+    is_requested = ledger.requested is not None and abs((change.at or now) - ledger.requested) <= TOLERANCE
+    cause = Cause(Origin.FAILOVER, leaders, by=REQUESTED if is_requested else "", at=change.at, note=note)
     if (entry := ledger.open) is not None:
         entry = msgspec.structs.replace(entry, causes=(*entry.causes, cause))
         return msgspec.structs.replace(ledger, entries=(*ledger.entries[:-1], entry))

@@ -137,7 +137,8 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
     """The most recent ``entries``, oldest first. The last one may be open. ``number`` is the next entry's number.
 
     ``spec``, ``generation`` and ``settings`` are the manifest and operator configuration last reconciled, with secrets
-    redacted. ``timeline`` is the latest known timeline.
+    redacted. ``timeline`` is the latest known timeline, and ``leader`` its primary. ``requested`` is when that primary
+    was last seen with a request to hand over.
     """
 
     number: int = 1
@@ -146,6 +147,8 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
     generation: int = 0
     settings: dict[str, Any] = {}
     timeline: int = 0
+    leader: str = ""
+    requested: datetime | None = None
 
     @property
     def open(self) -> Entry | None:

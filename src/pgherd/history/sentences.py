@@ -101,7 +101,8 @@ def _cause(cause: Cause, shown: int) -> str:
         case Origin.OPERATION:
             return f"requested by PostgresOperation {cause.note}"
         case Origin.FAILOVER:
-            return cause.note if cause.led_before else f"automatic failover: {cause.note}"
+            kind = f"switchover through {cause.by}" if cause.by else "automatic failover"
+            return cause.note if cause.led_before else f"{kind}: {cause.note}"
     changes = [str(change) for change in cause.changes[:shown]]
     more = f" and {len(cause.changes) - shown} more" if len(cause.changes) > shown else ""
     whose = "the operator's " if cause.origin is Origin.CONFIGURATION else ""

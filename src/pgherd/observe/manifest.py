@@ -8,6 +8,7 @@ import msgspec
 
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.api.manifest.size import too_large
+from pgherd.columns import UNPROCESSED
 from pgherd.errors import ManifestError
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.postgresql import PostgresqlResource
@@ -44,11 +45,11 @@ def as_object(resource: PostgresqlResource) -> dict[str, Any]:
 
 
 def read_status(resource: PostgresqlResource) -> dict[str, Any]:
-    """The status; the bare word of old versions becomes an object (spec lifecycle 0.2)."""
+    """The status that an operator wrote; the bare word of old versions becomes an object (spec lifecycle 0.2)."""
     value = msgspec.json.decode(resource.status)
     if isinstance(value, str):
         return {"PostgresClusterStatus": value}
-    return value if isinstance(value, dict) else fields(msgspec.Raw(b"{}"))
+    return value if isinstance(value, dict) and value != UNPROCESSED else fields(msgspec.Raw(b"{}"))
 
 
 def _owner(reference: OwnerReference) -> dict[str, Any]:

@@ -108,9 +108,10 @@ class Plan:
 
 @dataclass(frozen=True)
 class DerivedCondition:
-    """A status condition without its transition time."""
+    """A status condition. Without ``since``, its transition time is that of the last change of ``status``."""
 
     type: ConditionType
     status: bool | None
     reason: Reason
     message: str = ""
+    since: str = ""

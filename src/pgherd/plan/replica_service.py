@@ -14,6 +14,7 @@ from pgherd.facts.services import Service
 from pgherd.plan.plan import DerivedCondition
 
 _KIND = ConditionType.REPLICA_SERVICE
+LEFT_OUT = "left out by spec.maxReplicaLag"
 
 
 def _is_up(pod: Instance) -> bool:
@@ -35,7 +36,7 @@ def replica_service_conditions(observed: Observed, members: int | None) -> Seque
     failing = [pod.name for pod in selected if is_known and (pod.is_unresponsive or not _is_up(pod))]
     targets = [pod for pod in selected if pod.name not in failing]
     lagging = [pod.name for pod in observed.instances if is_limited and pod.reads == LAGGING]
-    left_out = f"; left out by spec.maxReplicaLag: {', '.join(lagging)}" if lagging else ""
+    left_out = f"; {LEFT_OUT}: {', '.join(lagging)}" if lagging else ""
     left_out += f"; selected, but not serving: {', '.join(failing)}" if failing else ""
     if any(pod.role != "master" for pod in targets):
         message = f"Service {name} leads to {', '.join(pod.name for pod in targets)}{left_out}"

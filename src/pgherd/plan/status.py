@@ -1,99 +1,51 @@
 """Derives the status of a cluster from one observation, the plan and the outcome of its steps.
 
 Invariant: the status reports only facts from this pass. The Zalando operator's ``PostgresClusterStatus`` is derived
-from the conditions. Its previous value is used only to distinguish a creation from an update. The same facts give the
-same status, so an idle pass writes nothing.
+from the conditions. The stored status is used only to know which change is under way, and since when a problem lasts.
+The same facts give the same status, so an idle pass writes nothing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
-from pgherd.desired.advice.notice import Notice
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
+from pgherd.plan.health import Conditions, reconciling, stalled
 from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.log_conditions import log_conditions
-from pgherd.plan.plan import DerivedCondition, Plan, describe_blocked
+from pgherd.plan.plan import DerivedCondition, describe_blocked
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.slots import slot_conditions
+from pgherd.plan.status_facts import NOT_CREATED, StatusFacts
+from pgherd.plan.steps import Impact
 from pgherd.plan.store_status import store_outage, why_no_address
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 
+__all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
+
 Status = dict[str, Any]
 
-_NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterStatus.INVALID)
+_COLUMNS = ("readyMembers", "primary", "runningVersion")
+_MANAGED = ("PostgresClusterStatus", "observedGeneration", ROLLED_OUT, *_COLUMNS, "conditions")
 
 LISTED_STEPS = 30
 """Steps that ``Progressing`` names. The others are counted."""
-
-
-@dataclass(frozen=True)
-class StatusFacts:
-    """Input of :func:`derive_status`.
-
-    ``failures`` are error messages. ``advice`` warns about surprising behavior. ``unhandled`` names manifest fields
-    that this version ignores. ``previous`` is the stored status. ``desired`` is the number of members, or None if the
-    manifest is unusable or no longer relevant.
-    """
-
-    observed: Observed
-    plan: Plan
-    desired: int | None
-    failures: Sequence[str] = ()
-    unhandled: Sequence[str] = ()
-    previous: Mapping[str, Any] = field(default_factory=dict)
-    advice: Sequence[Notice] = ()
-
-    @property
-    def stored_status(self) -> str:
-        return str(self.previous.get("PostgresClusterStatus", ""))
-
-    @property
-    def created(self) -> bool:
-        """True if the creation of the cluster has completed."""
-        return self.stored_status not in _NOT_CREATED
-
-    @property
-    def generation(self) -> int:
-        resource = self.observed.resource
-        return resource.metadata.generation if resource else 0
-
-    @property
-    def deleting(self) -> bool:
-        resource = self.observed.resource
-        return resource is not None and resource.metadata.deleting
-
-    @property
-    def updating(self) -> bool:
-        """True if a manifest change has not been fully applied yet."""
-        changed = self.previous.get("observedGeneration", self.generation) != self.generation
-        return changed or self.stored_status in (ClusterStatus.UPDATING, ClusterStatus.UPDATE_FAILED)
-
-    @property
-    def missing(self) -> int:
-        """Number of desired members that have no pod."""
-        return max(0, (self.desired or 0) - len(self.observed.instances))
-
-    @property
-    def was_ready(self) -> bool:
-        conditions = self.previous.get("conditions") or ()
-        return any(entry.get("type") == "Ready" and entry.get("status") == "True" for entry in conditions)
 
 
 def derive_status(facts: StatusFacts, now: str) -> Status:
@@ -113,35 +65,48 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *log_conditions(facts.observed, facts.previous),
         *isolation_conditions(facts.observed, facts.previous),
     )
-    summary = _cluster_status(facts, verdicts)
-    if summary not in _NOT_CREATED:
+    conditions = {verdict.type: verdict for verdict in verdicts}
+    if problem := stalled(facts, conditions, now):
+        conditions[problem.type] = problem
+    summary = _cluster_status(facts, conditions)
+    work = reconciling(facts, conditions, is_working=summary in (ClusterStatus.CREATING, ClusterStatus.UPDATING))
+    is_rolled_out = not facts.pending or (summary is ClusterStatus.RUNNING and not work and not problem)
+    if summary not in NOT_CREATED:
         verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,
-        "conditions": [_condition(verdict, facts, now) for verdict in verdicts],
+        ROLLED_OUT: facts.generation if is_rolled_out else facts.previous.get(ROLLED_OUT, 0),
+        **dict(zip(_COLUMNS, _columns(facts.observed), strict=True)),
+        "conditions": [_condition(verdict, facts, now) for verdict in (*verdicts, work, problem) if verdict],
     }
+
+
+def _columns(observed: Observed) -> tuple[int, str, str]:
+    """Return the values of :data:`_COLUMNS`. An unknown one is empty, because a merge patch keeps absent fields."""
+    if isinstance(observed.patroni, PatroniCluster):
+        ready = sum(one.is_healthy and not one.is_unresponsive for one in observed.instances)
+    else:
+        ready = sum(one.running and one.ready and bool(one.role) and not one.lost for one in observed.instances)
+    primary = _primary(observed)
+    return ready, primary.name if primary else "", observed.server_version
 
 
 def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
-    return all(
-        status.get(key) == previous.get(key) for key in ("PostgresClusterStatus", "observedGeneration", "conditions")
-    )
+    return all(status.get(key) == previous.get(key) for key in _MANAGED)
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:
     status = {True: "True", False: "False", None: "Unknown"}[verdict.status]
-    previous: Mapping[str, Any] = next(
-        (condition for condition in facts.previous.get("conditions") or () if condition.get("type") == verdict.type), {}
-    )
+    previous = facts.stored(verdict.type)
     since = previous.get("lastTransitionTime") if previous.get("status") == status else None
     return {
         "type": str(verdict.type),
         "status": status,
         "reason": str(verdict.reason),
         "message": verdict.message,
-        "lastTransitionTime": since or now,
+        "lastTransitionTime": verdict.since or since or now,
         "observedGeneration": facts.generation,
     }
 
@@ -206,13 +171,21 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED
     pending = pending or any(isinstance(step, SqlStep) for step in facts.plan.steps)
     if pending and not facts.was_ready and not facts.created:
-        return DerivedCondition(kind, False, Reason.DATABASES_PENDING, "roles and databases have not been created yet")
+        return DerivedCondition(kind, False, Reason.DATABASES_PENDING, _missing_databases(facts))
     volume = data_volume(primary.member)
     if volume is not None and volume.read_only:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
     role = "is the standby leader" if _is_standby(facts, primary) else "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
+
+
+def _missing_databases(facts: StatusFacts) -> str:
+    """Name the statements that fail. The others have run, unless they depend on one of these."""
+    statements = tuple(f"{step.describe()}: " for step in facts.plan.steps if isinstance(step, SqlStep))
+    if failed := [failure for failure in facts.failures if failure.startswith(statements)]:
+        return f"roles and databases are incomplete: {'; '.join(failed)}"
+    return "roles and databases have not been created yet"
 
 
 def _copying(facts: StatusFacts) -> str:
@@ -251,7 +224,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
         return DerivedCondition(kind, True, reason, "; ".join(dict.fromkeys(waits)))
     unhealthy = [instance.name for instance in facts.observed.instances if not instance.is_healthy]
     # A change is complete once all members are healthy again. A later failure is not part of it.
-    if (not facts.created or facts.updating) and (facts.missing or unhealthy):
+    if facts.changing and (facts.missing or unhealthy):
         waiting = [*unhealthy, *([f"{facts.missing} more"] if facts.missing else [])]
         return DerivedCondition(kind, True, reason, f"waiting for {', '.join(waiting)}")
     if plan.faults:
@@ -309,21 +282,34 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 
 
-def _cluster_status(facts: StatusFacts, verdicts: Sequence[DerivedCondition]) -> ClusterStatus:
-    by_type = {verdict.type: verdict for verdict in verdicts}
+def _cluster_status(facts: StatusFacts, conditions: Conditions) -> ClusterStatus:
     if isinstance(facts.observed.manifest, Misnamed):
         return ClusterStatus.INVALID
-    invalid = by_type[ConditionType.CONFIGURATION_VALID].status is False
-    # A cluster counts as running while changes are blocked, permanently (an unknown owner) or until a window.
-    verdict = by_type[ConditionType.PROGRESSING]
-    held_back = verdict.reason in (Reason.BLOCKED, Reason.OTHERS_FIRST) and not any(facts.plan.steps)
-    progressing = bool(verdict.status) and not held_back
-    ready = bool(by_type[ConditionType.READY].status)
-    if invalid or facts.failures:
-        if not facts.created:
-            return ClusterStatus.CREATE_FAILED
-        return ClusterStatus.UPDATE_FAILED if facts.updating else ClusterStatus.SYNC_FAILED
+    failed = ClusterStatus.UPDATE_FAILED if facts.updating else ClusterStatus.SYNC_FAILED
+    if _has_failed(facts, conditions):
+        return failed if facts.created else ClusterStatus.CREATE_FAILED
+    serves = bool(conditions[ConditionType.READY].status) or facts.desired == 0
+    is_busy = _is_busy(facts, conditions)
     if not facts.created:
-        complete = (ready or facts.desired == 0) and not progressing
-        return ClusterStatus.RUNNING if complete else ClusterStatus.CREATING
-    return ClusterStatus.UPDATING if facts.updating and progressing else ClusterStatus.RUNNING
+        return ClusterStatus.RUNNING if serves and not is_busy else ClusterStatus.CREATING
+    disturbs = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in facts.plan.effects)
+    if is_busy and (facts.changing or disturbs):
+        return ClusterStatus.UPDATING
+    return ClusterStatus.RUNNING if serves else failed
+
+
+def _has_failed(facts: StatusFacts, conditions: Conditions) -> bool:
+    """A blocked change is no failure here, unless it is a refused change of an existing cluster."""
+    problem = conditions.get(ConditionType.STALLED)
+    if facts.failures:
+        return True
+    if problem is None or not problem.status:
+        return False
+    return problem.reason is not Reason.BLOCKED and (facts.created or problem.reason is not Reason.REFUSED)
+
+
+def _is_busy(facts: StatusFacts, conditions: Conditions) -> bool:
+    """A cluster counts as running while changes are blocked, permanently (an unknown owner) or until a window."""
+    progressing = conditions[ConditionType.PROGRESSING]
+    held_back = progressing.reason in (Reason.BLOCKED, Reason.OTHERS_FIRST) and not any(facts.plan.steps)
+    return bool(progressing.status) and not held_back

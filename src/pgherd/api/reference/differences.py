@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.api.types import P_CPU_OR_EMPTY, P_MEMORY_ACCEPTED, P_MEMORY_OR_EMPTY, POSTGRES_VERSIONS
+from pgherd.columns import UNPROCESSED
 
 
 @dataclass(frozen=True)
@@ -66,11 +67,18 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         r"status",
         "only PostgresClusterStatus",
         "also conditions, observedGeneration and other details",
-        "conditions explain the state; PostgresClusterStatus is unchanged",
-        {"x-kubernetes-preserve-unknown-fields": True},
+        "conditions explain the state; the default makes GitOps tools wait for the operator",
+        {"x-kubernetes-preserve-unknown-fields": True, "default": UNPROCESSED},
     ),
     Difference(
-        r"status\.(observedGeneration|conditions.*)",
+        r"status\.PostgresClusterStatus",
+        "required; Running after any successful sync",
+        "optional; Updating while members restart, and SyncFailed without a primary",
+        "GitOps tools read it as the cluster's health",
+        {"required": None},
+    ),
+    Difference(
+        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|primary|runningVersion|conditions.*)",
         "not available",
         "available",
         "see status",

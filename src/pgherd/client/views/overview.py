@@ -12,6 +12,7 @@ from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members, read_members, server_version
 from pgherd.client.views.poolers import read_poolers
+from pgherd.columns import UNPROCESSED
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
 from pgherd.facts.unknown import Unknown
@@ -59,7 +60,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
 def unprocessed(resource: Mapping[str, Any]) -> str:
     """Return a sentence if the status is older than the manifest, otherwise an empty string."""
     status, latest = resource.get("status") or {}, resource["metadata"].get("generation")
-    if not status:
+    if not status or status == UNPROCESSED:
         return "no operator has processed the manifest yet"
     seen = status.get("observedGeneration", latest) if isinstance(status, Mapping) else latest
     return (

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pgherd.client.objects import Object, at_path
+from pgherd.columns import UNPROCESSED
 
 LOAD_BALANCERS = (
     "enableMasterLoadBalancer",
@@ -37,7 +38,7 @@ def summary(resource: Object) -> dict[str, Any]:
         "uid": metadata["uid"],
         "namespaced_name": place,
         "full_name": f"{place}/{metadata['uid']}",
-        "status": resource.get("status") or {},
+        "status": {} if resource.get("status") == UNPROCESSED else resource.get("status") or {},
         "num_elb": sum(bool(spec.get(field)) for field in LOAD_BALANCERS),
         "maintenance_windows": spec.get("maintenanceWindows") or [],
     }

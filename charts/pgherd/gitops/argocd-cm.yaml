@@ -1,0 +1,40 @@
+# Argo CD's health check for pgherd's clusters. Merge it into Argo CD's configuration:
+#
+#   kubectl -n argocd patch configmap argocd-cm --patch-file argocd-cm.yaml
+data:
+  resource.customizations.health.acid.zalan.do_postgresql: |
+    local function health(word, message)
+      return {status = word, message = message or ""}
+    end
+
+    local status = obj.status or {}
+    -- Old versions of the Zalando operator wrote one word.
+    if type(status) == "string" then
+      status = {PostgresClusterStatus = status}
+    end
+    local conditions = {}
+    for _, condition in ipairs(status.conditions or {}) do
+      conditions[condition.type] = condition
+    end
+    local ready, stalled, reconciling = conditions.Ready, conditions.Stalled or {}, conditions.Reconciling or {}
+    local summary = status.PostgresClusterStatus or ""
+
+    if obj.metadata.deletionTimestamp ~= nil then
+      return health("Progressing", "The cluster is being deleted")
+    end
+    -- The Zalando operator writes neither conditions nor a generation.
+    if summary == "" or (ready ~= nil and status.observedGeneration ~= obj.metadata.generation) then
+      return health("Progressing", "The operator has not processed the manifest yet")
+    end
+    if stalled.status == "True" then
+      return health("Degraded", stalled.message)
+    end
+    if reconciling.status == "True" then
+      -- A change gets time to succeed. A cluster that stops serving without one is degraded at once.
+      local is_down = reconciling.reason == "Recovering" and ready.status == "False"
+      return health(is_down and "Degraded" or "Progressing", reconciling.message)
+    end
+    if summary == "Running" then
+      return health("Healthy", ready and ready.message or summary)
+    end
+    return health((summary == "Creating" or summary == "Updating") and "Progressing" or "Degraded", summary)

@@ -1,0 +1,163 @@
+"""Derives ``Reconciling`` and ``Stalled``, the conditions by which Helm, Flux and Argo CD judge a cluster.
+
+Invariant: at most one of them is true, and a healthy cluster has neither. Tools give up or roll back as soon as
+``Stalled`` is true, so a problem that may pass is ``Unknown`` until it has lasted. That time starts again with each
+generation of the manifest, so a correction is not judged by the failure that it corrects.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.api.operation import Phase
+from pgherd.facts.instances import Instance
+from pgherd.facts.operations import REPLACES_DATA
+from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
+from pgherd.plan.status_facts import StatusFacts
+
+Conditions = Mapping[ConditionType, DerivedCondition]
+
+AFTER_ERROR = timedelta(minutes=1)
+"""Time for a failing step, image pull or container to succeed on a retry."""
+AFTER_WAIT = timedelta(minutes=10)
+"""Time for a pod to get a node, a volume and its image. A Deployment has the same deadline."""
+
+_NOT_AWAITED = ("grants", "publications", "removal", "departed users", "expired logins", "node drain", "clone expiry")
+"""Concerns whose blocked changes delay no rollout. They keep something on purpose, or wait for tables that an
+application creates only after the cluster is reported healthy."""
+_LOADING = ("creating replica", "running custom bootstrap script")
+"""States of a member that copies data, which may take hours."""
+_UNSCHEDULED = "not scheduled: "
+
+
+@dataclass(frozen=True)
+class _Problem:
+    """``patience`` is the time after which it counts as a failure."""
+
+    reason: Reason
+    message: str
+    patience: timedelta
+
+
+def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
+    """Return the blocked changes that keep the manifest from being rolled out."""
+    sections = facts.plan.sections if facts.pending else ()
+    return tuple(item for section in sections if section.concern not in _NOT_AWAITED for item in section.blocked)
+
+
+def stalled(facts: StatusFacts, conditions: Conditions, now: str) -> DerivedCondition | None:
+    """Return ``Stalled``: true after a failure, unknown while a problem may pass, and None without a problem."""
+    stored = facts.stored(ConditionType.STALLED)
+    # A certain failure ends with its cause, and says nothing about the problems that follow it.
+    if stored.get("observedGeneration") != facts.generation or stored.get("reason") in (Reason.INVALID, Reason.REFUSED):
+        stored = {}
+    was_failing = stored.get("reason") == Reason.FAILING
+    problem = _problem(facts, conditions, was_failing=was_failing)
+    if problem is None:
+        return None
+    # A container that keeps crashing shows no error while it starts again.
+    reason = Reason.FAILING if was_failing and problem.reason is Reason.UNHEALTHY else problem.reason
+    continues = stored.get("reason") == reason
+    since = str(stored["lastTransitionTime"]) if continues else now
+    if continues and stored["status"] == "True":
+        return DerivedCondition(ConditionType.STALLED, True, reason, problem.message, since)
+    if datetime.fromisoformat(now) - datetime.fromisoformat(since) >= problem.patience:
+        return DerivedCondition(ConditionType.STALLED, True, reason, problem.message, now)
+    return DerivedCondition(ConditionType.STALLED, None, reason, problem.message, since)
+
+
+def reconciling(facts: StatusFacts, conditions: Conditions, *, is_working: bool) -> DerivedCondition | None:
+    """Return ``Reconciling``, or None if the cluster is healthy or has failed.
+
+    ``is_working`` is true while the summary is ``Creating`` or ``Updating``.
+    """
+    kind, problem = ConditionType.RECONCILING, conditions.get(ConditionType.STALLED)
+    if problem is not None and problem.status:
+        return None
+    if is_working or awaited(facts):
+        progressing = conditions[ConditionType.PROGRESSING]
+        message = problem.message if problem else progressing.message or _symptoms(facts, conditions)
+        return DerivedCondition(kind, True, Reason.UPDATING if facts.created else Reason.CREATING, message)
+    message = problem.message if problem else _symptoms(facts, conditions)
+    return DerivedCondition(kind, True, Reason.RECOVERING, message) if message else None
+
+
+def _problem(facts: StatusFacts, conditions: Conditions, *, was_failing: bool) -> _Problem | None:
+    validity, blocked = conditions[ConditionType.CONFIGURATION_VALID], awaited(facts)
+    if not validity.status:
+        return _Problem(Reason.INVALID, validity.message, timedelta())
+    # Between two crashes, a new cluster looks as if its Patroni lacked permissions.
+    if (refused := [item for item in blocked if item.alarm]) and (facts.created or not was_failing):
+        return _Problem(Reason.REFUSED, describe_blocked(refused), timedelta())
+    symptoms = _symptoms(facts, conditions)
+    if errors := tuple(_errors(facts, conditions)):
+        return _Problem(Reason.FAILING, symptoms or "; ".join(dict.fromkeys(errors)), AFTER_ERROR)
+    has_never_served = not facts.created and facts.desired != 0 and not conditions[ConditionType.READY].status
+    if was_failing and not symptoms and has_never_served:
+        symptoms = str(facts.stored(ConditionType.STALLED)["message"])  # a new cluster is not degraded between crashes
+    if symptoms:
+        is_expected = _is_loading(facts) or (not was_failing and _is_starting(facts))
+        return None if is_expected else _Problem(Reason.UNHEALTHY, symptoms, AFTER_WAIT)
+    stuck = [item for item in blocked if item.seconds is None and item.because != facts.observed.rollout_wait_reason]
+    if stuck and not any(facts.plan.steps):
+        return _Problem(Reason.BLOCKED, describe_blocked(stuck), AFTER_ERROR)
+    return None
+
+
+def _symptoms(facts: StatusFacts, conditions: Conditions) -> str:
+    """Describe why the cluster does not serve as desired; empty if it does."""
+    ready, degraded = conditions[ConditionType.READY], conditions[ConditionType.DEGRADED]
+    is_down = not ready.status and facts.desired != 0 and (facts.created or ready.reason is Reason.OBJECT_MISSING)
+    if not degraded.status:
+        return ready.message if is_down else ""
+    # Without a primary, both conditions quote the errors of the members.
+    lacking = ready.message.partition("; ")[0] if ready.reason is Reason.NO_PRIMARY else ready.message
+    return f"{lacking}; {degraded.message}" if is_down else degraded.message
+
+
+def _errors(facts: StatusFacts, conditions: Conditions) -> Iterator[str]:
+    """Yield the known errors. Waiting for a node or a volume is none."""
+    yield from facts.failures
+    ready = conditions[ConditionType.READY]
+    if ready.reason in (Reason.READ_ONLY, Reason.OBJECT_MISSING):
+        yield ready.message
+    for instance in facts.observed.instances:
+        if instance.lost or instance.is_unresponsive:
+            yield f"{instance.name} does not answer"
+        elif not instance.is_healthy and not instance.terminating and (error := _error_of(instance)):
+            yield f"{instance.name}: {error}"
+    for pooler in facts.observed.poolers:
+        if pooler.problem and (_is_error(pooler.trouble) or (pooler.rolling and pooler.late)):
+            yield pooler.problem
+
+
+def _error_of(instance: Instance) -> str:
+    if _is_error(instance.trouble):
+        return instance.trouble
+    # If the operator cannot reach Patroni, the message of an earlier container says nothing about a pod that serves.
+    serves = instance.member is None and instance.ready and bool(instance.role)
+    return "" if serves or _loads(instance) else instance.start_failure
+
+
+def _is_error(trouble: str) -> bool:
+    return bool(trouble) and not trouble.startswith(_UNSCHEDULED)
+
+
+def _loads(instance: Instance) -> bool:
+    return instance.member is not None and (bool(instance.member.copying) or instance.member.state in _LOADING)
+
+
+def _is_loading(facts: StatusFacts) -> bool:
+    """True while a member copies data, or an operation runs that stops the members and has its own deadlines."""
+    return any(map(_loads, facts.observed.instances)) or any(
+        operation.status.phase == Phase.RUNNING and operation.spec.action in REPLACES_DATA
+        for operation in facts.observed.operations or ()
+    )
+
+
+def _is_starting(facts: StatusFacts) -> bool:
+    """True while a server replays its WAL, which has no time limit."""
+    return any(one.member is not None and one.member.state == "starting" for one in facts.observed.instances)
