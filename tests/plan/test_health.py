@@ -202,3 +202,9 @@ def test_a_partial_failure_is_not_described_as_work_that_has_not_begun() -> None
     failure = f"{facts.plan.effects[-1].describe()}: not available"
     status = derive_status(replace(facts, failures=["apply Service/acid-demo: refused", failure]), NOW)
     assert told(status)["Ready"] == f"False DatabasesPending: roles and databases are incomplete: {failure}"
+
+
+def test_a_failure_ends_if_the_new_cluster_is_to_have_no_members() -> None:
+    life = Life()
+    life.see(CRASHING, spec={"numberOfInstances": 0})
+    assert life.see(spec={"numberOfInstances": 0}) == HEALTHY
