@@ -76,7 +76,7 @@ async def test_a_late_forecast_is_added_by_a_later_pass(change: Change) -> None:
 
 
 async def test_a_forecast_that_fails_is_left_out(change: Change, caplog: pytest.LogCaptureFixture) -> None:
-    unusable = replace(change.planned.observed, surroundings=None)  # type: ignore[arg-type]
+    unusable = replace(change.planned.observed, unread=None)  # type: ignore[arg-type]
     await change.historian.begin(replace(change.planned, observed=unusable), CONFIG)
     await until(lambda: "the history has no forecast of this change" in caplog.text)
     await change.historian.begin(change.planned, CONFIG)

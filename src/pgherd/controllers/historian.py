@@ -2,7 +2,7 @@
 
 Invariant: steps are recorded before they run (:mod:`pgherd.history`). A change with client impact is closed once the
 cluster settles. Other changes are closed with the next one, so they cost one request. A failure to write the history is
-logged and never blocks a pass.
+logged and never blocks a pass. The same ConfigMap has the cluster's :mod:`~pgherd.planning.published_settings`.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
 from pgherd.lanes import computed
 from pgherd.plan.plan import Plan
+from pgherd.planning import published_settings
 from pgherd.planning.passes import PlannedPass, is_deleting
 
 logger = logging.getLogger(__name__)
@@ -59,7 +60,7 @@ class Historian:
     """Writes the histories.
 
     ``_records`` holds those that the caches lack, because they are unwritten or cannot be listed. ``_configured`` holds
-    the configuration of each cluster's last pass.
+    the configuration of each cluster's last pass. ``_published`` holds the settings that the caches lack.
     """
 
     kube: Kube
@@ -72,6 +73,8 @@ class Historian:
     _at_rest: dict[Key, _AtRest] = field(default_factory=dict, repr=False)
     _configured: dict[Key, OperatorConfiguration] = field(default_factory=dict, repr=False)
     _settings: tuple[OperatorConfiguration, Mapping[str, Any]] | None = field(default=None, repr=False)
+    _published: dict[Key, str] = field(default_factory=dict, repr=False)
+    _changed_options: tuple[OperatorConfiguration, tuple[str, ...]] | None = field(default=None, repr=False)
     _silent_until: float = 0.0
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> None:
@@ -84,8 +87,10 @@ class Historian:
         state = _AtRest(resource.metadata.generation, _timelines(observed))
         first = self._configured.get(observed.key) is not config
         self._configured[observed.key] = config
-        unwritten = observed.key in self._unwritten
+        unwritten = self._note_settings(planned, config) or observed.key in self._unwritten
         quiet = not planned.plan.effects and self._at_rest.get(observed.key) == state
+        if planned.context is None and unwritten:
+            await self._write(resource, await computed(self._record, observed.key), config)
         if planned.context is None or (quiet and not unwritten and not self.forecasts.is_ready(observed.key)):
             return
         times = Times(datetime.now(UTC), self.leading_since)
@@ -128,8 +133,25 @@ class Historian:
         self._unwritten.pop(key, None)
         self._at_rest.pop(key, None)
         self._configured.pop(key, None)
+        self._published.pop(key, None)
         self.pauses.forget(key)
         self.forecasts.forget(key)
+
+    def _note_settings(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
+        """Keep the cluster's settings for the next write. True if the stored ones differ."""
+        key = planned.observed.key
+        stored = self.caches.get(CONFIG_MAPS, key.namespace, history_of(key.name))
+        if planned.context is None and stored is None:
+            return False  # a manifest that was never valid gets no objects
+        if self._changed_options is None or self._changed_options[0] is not config:
+            self._changed_options = (config, published_settings.changed_options(config))
+        text = published_settings.published(config, self._changed_options[1], planned.observed, planned.context)
+        if stored is not None and stored.data.get(published_settings.KEY) == text:
+            self._published.pop(key, None)
+            return False
+        is_known = self._published.get(key) == text
+        self._published[key] = text
+        return not (is_known and CONFIG_MAPS.kind in self.caches.refusals(key.namespace))
 
     def _caught_up(self, resource: PostgresqlResource, timelines: str, times: Times) -> tuple[Ledger, Ledger]:
         """Return the history without and with the failovers since the last pass."""
@@ -180,6 +202,8 @@ class Historian:
             return
         stored = await computed(store, record, config.logging_rest_api.cluster_history_entries)
         manifest = manifest_of(resource, self.caches.label, stored)
+        if key in self._published:
+            manifest["data"] = {**manifest["data"], published_settings.KEY: self._published[key]}
         try:
             await self._put(resource, manifest)
         except Fenced:
