@@ -17,13 +17,12 @@ from pydantic import SecretStr
 from pgherd.api.configuration.configmap import base_type, decode
 from pgherd.api.configuration.options import Option, all_options
 from pgherd.cli import output
-from pgherd.client.manifests.files import objects
 from pgherd.client.manifests.line_numbers import is_template
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.errors import PgherdError
+from pgherd.fields.suggestions import nearest
 from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
-
-Values = dict[str, Any]
+from pgherd.zalando.chart.values_file import Values, read_values
 
 CHART_SETS = (
     "docker_image",
@@ -58,33 +57,34 @@ AS_THEY_ARE = (
     "tolerations",
     "controllerID",
 )
+TEXT_MAPS = ("podAnnotations", "podLabels", "nodeSelector")
 FLAGS = {"-kubeqps": "--kubeqps", "-kubeburst": "--kubeburst"}
 FULLNAME = '{{ include "pgherd.fullname" . }}'
 
 
 def show(file: str) -> None:
     """Print the new values, and notes on standard error. Raises PgherdError if the file is not a values file."""
-    found = objects(file)
-    old = found[0].content if found else {}
-    if len(found) > 1 or not isinstance(old, dict):
-        raise PgherdError(f"{file}: not a Helm values file. To fix: helm get values RELEASE > {file}")
+    old, notes = read_values(file, _names())
     values, remarks = convert(old)
-    for remark in remarks:
+    for remark in (*notes, *remarks):
         output.note(f"note: {remark}", style="yellow")
     sys.stdout.write("# Made by pgherd helm-values.\n")
     sys.stdout.write(dump(values, width=10**6))
 
 
 def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
-    """Return the converted values and notes for the user."""
+    """Return the converted values and notes for the user. Raises PgherdError for a value of the wrong type."""
     remarks: list[str] = []
+    _require_shapes(old)
     values: Values = {"nameOverride": old.get("nameOverride") or "postgres-operator"}
     values |= {key: old[key] for key in AS_THEY_ARE if old.get(key) is not None}
+    values |= {key: _with_empty_texts(values[key], key, remarks) for key in TEXT_MAPS if key in values}
     for key, value in old.items():
         if key in _CONVERTED:
             values |= _CONVERTED[key](value, remarks)
-        elif key not in (*AS_THEY_ARE, *SECTIONS, "nameOverride", "podServiceAccount"):
-            remarks.append(f"{key}: not a value of the Zalando chart; left out")
+        elif key not in _names():
+            hint = f". Did you mean {near}?" if (near := nearest(str(key), _names())) else ""
+            remarks.append(f"{key}: not a value of the Zalando chart; left out{hint}")
     values["configuration"] = _configuration(old, values, remarks)
     _environment(values, remarks)
     # The Zalando chart has no NetworkPolicy, and a Teams API or API server may listen on any port.
@@ -92,6 +92,26 @@ def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
     # Running pods depend on the previous release's ClusterRole, which Helm would otherwise delete.
     values["rbac"] = {**values.get("rbac", {}), "clusterWide": True}
     return _renamed(values, remarks), remarks
+
+
+def _names() -> tuple[str, ...]:
+    """The top-level keys of the Zalando chart's values."""
+    return (*AS_THEY_ARE, *SECTIONS, *_CONVERTED, "nameOverride", "podServiceAccount")
+
+
+def _require_shapes(old: Mapping[str, Any]) -> None:
+    for key in (*SECTIONS, *TEXT_MAPS, "rbac", "podServiceAccount", "podPriorityClassName", "readinessProbe"):
+        if old.get(key) and not isinstance(old[key], dict):
+            raise PgherdError(f"{key}: must be a mapping. To fix: write key: value, indented below it")
+    for key, kind, entry in (("extraArgs", object, "- ARGUMENT"), ("extraEnvs", dict, "- name: NAME")):
+        if old.get(key) and not (isinstance(old[key], list) and all(isinstance(item, kind) for item in old[key])):
+            raise PgherdError(f"{key}: must be a list. To fix: write each entry as {entry}")
+
+
+def _with_empty_texts(texts: Any, name: str, remarks: list[str]) -> Values:
+    """Kubernetes stores a label or an annotation without a value as an empty text."""
+    remarks += [f'{name}.{key}: has no value; written as ""' for key, text in (texts or {}).items() if text is None]
+    return {key: "" if text is None else text for key, text in (texts or {}).items()}
 
 
 def _configuration(old: Mapping[str, Any], values: Mapping[str, Any], remarks: list[str]) -> Values:
@@ -127,6 +147,9 @@ def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
     The Zalando chart also accepts ConfigMap notation: ``"6"``, ``"false"``, ``key:value,key:value``.
     """
     kind = base_type(option.field.annotation)
+    if isinstance(value, dict):  # the API server drops entries without a value from the configuration
+        remarks += [f"{name}.{key}: has no value; left out" for key, item in value.items() if item is None]
+        return {key: item for key, item in value.items() if item is not None}
     if kind is str:
         return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
     if not isinstance(value, str) or kind in (Literal, timedelta, SecretStr) or is_template(value):
