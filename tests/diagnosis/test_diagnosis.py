@@ -12,7 +12,7 @@ from pgdiagnosis import incidents
 from pgdiagnosis.causes import Change, Kind
 from pgdiagnosis.charging import charge
 from pgdiagnosis.diagnosis import diagnose
-from pgdiagnosis.frames import Frame, Pool, Standby, merged
+from pgdiagnosis.frames import Frame, Pool, Standby, Work, merged
 from pgdiagnosis.plans import Plan, Scan
 from pgdiagnosis.sessions import Session
 from pgdiagnosis.usual import usual
@@ -151,3 +151,18 @@ def test_a_bulk_write_is_not_a_victim_of_its_own_dead_rows() -> None:
     state = replace(USUAL.state, major=12)
     frame = quiet(statements={"new": backfill}, counters={**QUEUE, "cpu": 10, "wal": 4 * 10**8}, state=state)
     assert diagnose(frame, USUAL)[0].cause == Kind.WAL_FLOOD
+
+
+@pytest.mark.parametrize("major", [12, 18])
+def test_a_bulk_load_is_blamed_before_it_has_finished(major: int) -> None:
+    """PostgreSQL counts the WAL of a statement only at its end."""
+    small = Work("INSERT INTO ticks VALUES ($1)", "shop", "ticker", blocked=30, calls=100, rows=100)
+    small.wal = 20_000 if major > 12 else 0
+    report = Work("SELECT count(*) FROM orders", "shop", "reports", busy=20, longest=60)
+    load = Work("copy pgbench_accounts from stdin", "shop", "pgbench", busy=9, longest=8)
+    flood = {"waits": {"commit": 30}, "counters": {"wal": 4 * 10**8}, "state": replace(quiet().state, major=major)}
+    (cause, *_) = diagnose(quiet(statements={"small": small, "report": report, "load": load}, **flood), USUAL)
+    assert cause.title == "pgbench writes far more WAL than usual"
+    if major > 12:
+        (cause, *_) = diagnose(quiet(statements={"small": small}, **flood), USUAL)
+        assert cause.title == "an unnamed client writes far more WAL than usual"

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgdiagnosis.causes import CLUSTER, Cause, Fix, Kind, set_field
-from pgdiagnosis.frames import Frame
+from pgdiagnosis.frames import Frame, Work
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.sessions import Wait
 from pgdiagnosis.units import counted, duration, size
 
 MUCH_WAL = 2**20
 """Bytes per second below which WAL cannot keep a disk busy."""
+LONG_RUNNING = 1.0
+"""Seconds from which a statement can have written much WAL that is not counted yet."""
 SLOW_COMMIT, STALLED_COMMIT = 0.005, 0.25
 """Seconds from which a commit is slow: compared with the usual, and without a comparison."""
 _ASK_PROVIDER = Fix("", "check the volume's IOPS and throughput limits, and the provider's status")
@@ -38,8 +40,8 @@ def floods_wal(seen: Comparison) -> bool:
 
 
 def wal_flood(seen: Comparison, sessions: float) -> Cause:
-    """Blame the statement that writes the most WAL. PostgreSQL 12 does not count it, so rows decide there."""
-    writer = max(seen.now.statements.values(), key=lambda work: (work.wal, work.blocked and work.rows), default=None)
+    """Blame the statement that writes the most WAL."""
+    writer = _writer(seen.now)
     client = writer.client if writer else "an unnamed client"
     checkpoints = seen.now.counters.get("checkpoints", 0)
     larger = set_field("postgresql.parameters.max_wal_size=4GB", "fewer checkpoints; the volume needs this much space")
@@ -53,6 +55,24 @@ def wal_flood(seen: Comparison, sessions: float) -> Cause:
         (Fix("", "write in smaller batches, with pauses"), *([larger] if checkpoints else [])),
         ("max_wal_size",),
     )
+
+
+def _writer(now: Frame) -> Work | None:
+    """A statement's WAL is counted only when it ends, and never by PostgreSQL 12.
+
+    If the counted WAL is the smaller part, the writer is a statement that still runs. Without any counts, rows decide.
+    """
+    works = now.statements.values()
+    counted_wal = sum(work.wal for work in works)
+    if now.per_second(counted_wal) > now.rate("wal") / 2:
+        return max(works, key=lambda work: work.wal)
+    if running := [work for work in works if work.busy and work.longest >= LONG_RUNNING and _may_write(work)]:
+        return max(running, key=lambda work: work.busy)
+    return None if counted_wal else max(works, key=lambda work: work.blocked and work.rows, default=None)
+
+
+def _may_write(work: Work) -> bool:
+    return (work.plan is not None and work.plan.writes) or not work.text.lstrip().lower().startswith("select")
 
 
 def slow_reads(seen: Comparison) -> Cause | None:
