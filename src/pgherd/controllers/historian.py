@@ -23,11 +23,10 @@ from pgherd.controllers.write_pauses import WritePauses
 from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, NotFound, PgherdError
 from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.key import Key
-from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.history import causes, recording
 from pgherd.history.causes import News
-from pgherd.history.failovers import note_failovers, read_changes, timelines
+from pgherd.history.failovers import Leadership, leadership_of, new_failovers, note_leadership
 from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.pages import history_of, load, manifest_of, store
 from pgherd.history.recording import Times
@@ -52,7 +51,7 @@ class _AtRest:
     """A cluster's state when its history was complete. While it is unchanged, the history is not decoded."""
 
     generation: int
-    timelines: str
+    leadership: Leadership
 
 
 @dataclass
@@ -77,24 +76,31 @@ class Historian:
     _changed_options: tuple[OperatorConfiguration, tuple[str, ...]] | None = field(default=None, repr=False)
     _silent_until: float = 0.0
 
-    async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> None:
-        """Write down what the plan is about to do, or that it has nothing left to do. Raises only Fenced."""
+    async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> tuple[Cause, ...]:
+        """Write down what the plan is about to do, or that it has nothing left to do. Raises only Fenced.
+
+        Returns the failovers that were not in the history before.
+        """
         observed = planned.observed
         resource = observed.resource
         if resource is None or is_deleting(observed):
             self.forget(observed.key)
-            return
-        state = _AtRest(resource.metadata.generation, _timelines(observed))
+            return ()
+        times = Times(datetime.now(UTC), self.leading_since)
+        state = _AtRest(resource.metadata.generation, leadership_of(observed, times.now))
         first = self._configured.get(observed.key) is not config
         self._configured[observed.key] = config
         unwritten = self._note_settings(planned, config) or observed.key in self._unwritten
         quiet = not planned.plan.effects and self._at_rest.get(observed.key) == state
-        if planned.context is None and unwritten:
-            await self._write(resource, await computed(self._record, observed.key), config)
-        if planned.context is None or (quiet and not unwritten and not self.forecasts.is_ready(observed.key)):
-            return
-        times = Times(datetime.now(UTC), self.leading_since)
-        previous, record = await computed(self._caught_up, resource, state.timelines, times)
+        if quiet and not unwritten and not self.forecasts.is_ready(observed.key):
+            return ()
+        previous, record = await computed(self._caught_up, resource, state.leadership, times)
+        failovers = new_failovers(previous, record)
+        if planned.context is None:
+            # Patroni also fails over while the manifest is invalid.
+            if failovers or unwritten:
+                await self._write(resource, record, config)
+            return failovers
         record = self.forecasts.added(observed.key, record)
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
@@ -107,6 +113,7 @@ class Historian:
             await self._write(resource, record, config)
         elif record != previous:
             self._records[observed.key] = record
+        return failovers
 
     async def end(self, planned: PlannedPass, outcome: Outcome, config: OperatorConfiguration) -> None:
         """Write down what failed. Raises only Fenced."""
@@ -153,12 +160,12 @@ class Historian:
         self._published[key] = text
         return not (is_known and CONFIG_MAPS.kind in self.caches.refusals(key.namespace))
 
-    def _caught_up(self, resource: PostgresqlResource, timelines: str, times: Times) -> tuple[Ledger, Ledger]:
+    def _caught_up(self, resource: PostgresqlResource, leadership: Leadership, times: Times) -> tuple[Ledger, Ledger]:
         """Return the history without and with the failovers since the last pass."""
         previous = self._record(resource.key)
         if resource.key not in self._records:
             previous = recording.rested(previous, resource.reconciled_since(), times)
-        return previous, note_failovers(previous, read_changes(timelines), times.now) if timelines else previous
+        return previous, note_leadership(previous, leadership, times.now)
 
     def _record(self, key: Key) -> Ledger:
         if (record := self._records.get(key)) is not None:
@@ -250,14 +257,6 @@ class Historian:
         return await self.kube.patch(ref, {**changes, "binaryData": removed | changes["binaryData"]})
 
 
-def _timelines(observed: Observed) -> str:
-    """Patroni's own record of its leaders."""
-    for kind in ("ConfigMap", "Endpoints"):
-        if (child := observed.child(kind, f"{observed.key.name}-config")) is not None:
-            return timelines(child.metadata.annotations)
-    return ""
-
-
 def _begun(
     record: Ledger, resource: PostgresqlResource, plan: Plan, news: News, times: Times
 ) -> tuple[tuple[Cause, ...], Ledger]:
@@ -274,7 +273,10 @@ def _is_worth_writing(previous: Ledger, record: Ledger) -> bool:
     if record == previous:
         return False
     before, after = previous.entries[-1:], record.entries[-1:]
-    if record.number != previous.number or not before:
+    # An operator that starts later needs the leader to report the failovers that it has missed.
+    if (record.number, record.timeline, record.leader) != (previous.number, previous.timeline, previous.leader):
+        return True
+    if not before:
         return True
     if [entry.forecast for entry in record.entries] != [entry.forecast for entry in previous.entries]:
         return True

@@ -157,7 +157,7 @@ class Controller:
         if not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
             return None
-        await self.historian.begin(planned, config)
+        self.reporter.tell_failovers(planned.observed, await self.historian.begin(planned, config))
         announce = partial(self.reporter.announce, planned.observed)
         outcome = await act(planned.plan, self.clients, planned.target, announce)
         await self.historian.end(planned, outcome, config)
