@@ -53,8 +53,8 @@ def judged(shared: Platform, kubectl: Kubectl) -> Iterator[Cluster]:
 
 def test_kubectl_shows_it(judged: Cluster, kubectl: Kubectl) -> None:
     head, line = kubectl("get", "postgresql", NAME).splitlines()
-    assert head.split() == COLUMNS
-    assert re.match(rf"{NAME} +acid +18 +2 +1Gi +10m +100Mi +\S+ +Running", line)
+    assert head.split() == [*COLUMNS, "READY", "READY-MEMBERS", "PRIMARY", "RUNNING-VERSION"]
+    assert re.match(rf"{NAME} +acid +18 +2 +1Gi +10m +100Mi +\S+ +Running +True +2 +{NAME}-\d +18$", line)
     assert NAME in kubectl("get", "all"), "the category"
     described = kubectl("describe", "postgresql", NAME)
     for said in ("Postgres Cluster Status:  Running", "accepts writes", "AsWanted", "Events:", "create StatefulSet"):

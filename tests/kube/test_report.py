@@ -22,7 +22,7 @@ from pgherd.kube.resources import EVENTS, NAMESPACES, POSTGRESQLS
 from pgherd.observe.manifest import read_status
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass, plan_tear_down
-from plan.worlds import KEY, LEADER, NOW, REPLICA, One, deleted, make_cluster, observed
+from plan.worlds import CRASHING, KEY, LEADER, NOW, REPLICA, STARTING, One, deleted, make_cluster, observed
 
 
 @pytest.fixture
@@ -99,3 +99,17 @@ async def test_an_alarm_is_an_event_when_it_begins(local_kube: Kube, resource: P
     assert await reporter.report(looked(late, [mute], **around), Outcome(), 0) is None
     (_, alarm) = await told(local_kube, recorder)
     assert alarm.startswith("Warning Create the first start is held back: Patroni in acid-demo-0 runs, does not answer")
+
+
+async def test_a_missing_replica_is_a_warning_only_if_it_fails(local_kube: Kube, resource: PostgresqlResource) -> None:
+    """A switchover or restart also leaves the replica Service empty, and the cluster without a primary."""
+    recorder = Recorder(local_kube)
+    reporter = Reporter(local_kube, recorder)
+    for members in ([LEADER, REPLICA], [STARTING, REPLICA], [STARTING, LEADER], [REPLICA, LEADER]):
+        resource = await reporter.report(looked(resource, members), Outcome(), 0) or resource
+    assert await told(local_kube, recorder) == []
+    for members in ([STARTING, LEADER], [CRASHING, LEADER], [STARTING, LEADER], [CRASHING, LEADER]):
+        resource = await reporter.report(looked(resource, members), Outcome(), 0) or resource
+    await recorder.flush()
+    events = await local_kube.list(EVENTS.whole(), Selection(KEY.namespace))
+    assert [(event["type"], event["reason"], event["count"]) for event in events] == [("Warning", "NoEndpoints", 1)]
