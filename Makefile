@@ -99,6 +99,7 @@ test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubern
 	@hack/environment.sh development
 	@if [ -z "$$KUBECONFIG" ]; then python3 hack/kubernetes up && images/build.sh; fi
 	@$(BIN)/python tests/object_stores.py
+	@$(BIN)/python tests/driver_clients.py
 	@# Harmless tests run in parallel, then disruptive ones in sequence. After a whole run, the used permissions are
 	@# checked. Exit code 5 means that PYTEST_ARGS selected no test.
 	@[ -n "$$KUBECONFIG" ] || enter="python3 hack/kubernetes enter"; export PGHERD_TEST_KUBERNETES=1; failed=0; \

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import random
+import subprocess
 import threading
 import time
 from dataclasses import dataclass, field
 from typing import Any
 
 import urllib3
+import yaml
 
 from api_client import ApiRefusal, eventually
-from kubernetes_platform import KubernetesPlatform, image
+from kubernetes_platform import ROOT, KubernetesPlatform, image
+from operator_account import helm
 from platforms import operator_environment
 
 LABEL = "app=pgherd-operator"
@@ -51,11 +54,22 @@ def _deployment(namespace: str, account: str) -> dict[str, Any]:
     }
 
 
+def _place_as_in_chart(template: dict[str, Any]) -> None:
+    """Give a pod template the parts of the chart's template that decide on which nodes its pods run."""
+    command = [str(helm()), "template", "pgherd", str(ROOT / "charts/pgherd"), "-s", "templates/deployment.yaml"]
+    chart = yaml.safe_load(subprocess.check_output(command))["spec"]["template"]
+    template["metadata"] = {"labels": chart["metadata"]["labels"] | template["metadata"]["labels"]}
+    template["spec"] |= {key: chart["spec"].get(key) for key in ("topologySpreadConstraints", "tolerations")}
+    variables = chart["spec"]["containers"][0]["env"]
+    template["spec"]["containers"][0]["env"] += [one for one in variables if one["name"] == "PGHERD_SPREAD"]
+
+
 @dataclass
 class OperatorDeployment:
     """Runs the Deployment with the platform's account for the duration of the block."""
 
     platform: KubernetesPlatform
+    placed_as_in_chart: bool = False
 
     @property
     def path(self) -> str:
@@ -63,7 +77,10 @@ class OperatorDeployment:
 
     def __enter__(self) -> OperatorDeployment:
         platform = self.platform
-        platform.api.apply(self.path, _deployment(platform.api.namespace, platform.account.granted.name))
+        deployment = _deployment(platform.api.namespace, platform.account.granted.name)
+        if self.placed_as_in_chart:
+            _place_as_in_chart(deployment["spec"]["template"])
+        platform.api.apply(self.path, deployment)
         eventually(lambda: self.leader() in self.pods(), "one of its pods leads")
         return self
 
