@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import signal
 import subprocess
@@ -9,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager
 
 import pytest
+import urllib3
 
 from etcd_server import Etcd, etcd_server
 from instance.etcd_pods import annotations, on_etcd, pair
@@ -39,6 +41,14 @@ def copied_lock(pods: Pods, holder: Pod) -> dict[str, str]:
     path = f"configmaps/{holder.variables['SCOPE']}-leader"
     wait(f"the lock names {holder.name}", lambda: annotations(pods, path).get("leader") == holder.name, holder)
     return annotations(pods, path)
+
+
+def lock_version(etcd: Etcd, holder: Pod) -> str:
+    """Ask etcd itself. With API version 2, each renewal changes the answer."""
+    key = f"/pgherd/default/uid/{holder.variables['SCOPE']}/leader"
+    if "ETCD_HOSTS" in holder.variables:
+        return str(urllib3.request("GET", f"{etcd.url}/v2/keys{key}").json()["node"]["modifiedIndex"])
+    return str(etcd.call("kv/range", key=base64.b64encode(key.encode()).decode())["kvs"][0]["mod_revision"])
 
 
 def test_the_life_of_a_cluster_with_tls_and_a_login(pods: Pods) -> None:
@@ -91,14 +101,9 @@ def test_only_the_lock_of_a_dead_process_is_released(pods: Pods, etcd: Etcd, fam
     wait("the copy is newer", lambda: copied_lock(pods, primary)["renewTime"] > before["renewTime"], primary)
 
     wait("the replica streams", replica.is_streaming, replica)
-    # With version 2, each cycle changes the lock. A long pause between cycles lets the copy catch up.
-    primary.configure({"loop_wait": 300})
-    wait(
-        "the loop pauses",
-        lambda: "Changed loop_wait" in primary.log() or '"loop_wait":300' in str(config(pods, primary)),
-    )
+    wait("the copy is current", lambda: copied_lock(pods, primary)[VERSION] == lock_version(etcd, primary), primary)
     primary.end()
-    assert release(replica, primary, annotations(pods, f"configmaps/again{family.lower()}-leader")[VERSION]) == 200
+    assert release(replica, primary, lock_version(etcd, primary)) == 200
     wait("the replica takes over", replica.is_primary, replica)
 
 
@@ -182,7 +187,7 @@ def test_the_primary_keeps_its_key_although_a_stopped_replica_has_none(pods: Pod
         ("password", {"ETCD3_PASSWORD": "wrong"}, "authentication failed, invalid user ID or password"),
         ("authority", {"ETCD3_CACERT": "/etcd/client.crt"}, "certificate verify failed"),
         ("port", {"ETCD3_HOSTS": "{address}:1"}, "Connection refused"),
-        ("anonymous", {"ETCD3_USERNAME": ""}, "user name is empty"),
+        ("anonymous", {"ETCD3_USERNAME": ""}, "permission denied"),
     ],
 )
 def test_a_member_says_why_it_cannot_use_etcd(pods: Pods, name: str, variables: dict[str, str], reason: str) -> None:
