@@ -299,7 +299,8 @@ class Server:
         return answer(obj | {"status": {"token": token, "expirationTimestamp": later(seconds)}}, 201)
 
     async def update(self, request: web.Request, target: Target) -> web.StreamResponse:
-        obj, call = await body(request), call_of(request, target)
+        obj = await body(request, None if target.subresource else target.kind.node)
+        call = call_of(request, target)
         self._place(target, obj)
         changed = self.verbs.update(target.kind.resource, obj, subresource=target.subresource, call=call)
         return answer(changed, 200, warnings(call.warnings))

@@ -89,4 +89,6 @@ async def test_features_of_real_clusters_only_are_reported(cluster: Cluster) -> 
         async with session.post(cluster.base_url + "/api/v1/namespaces", data=b"k8s\0", headers=protobuf) as got:
             assert got.status == 400
         async with session.put(cluster.base_url + "/api/v1/namespaces/a", data=b"k8s\0", headers=protobuf) as got:
+            assert got.status == 400
+        async with session.patch(cluster.base_url + "/api/v1/namespaces/a", data=b"k8s\0", headers=protobuf) as got:
             assert got.status == 415
