@@ -16,7 +16,7 @@ from platforms import eventually, platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
-YESTERDAY = "COPY (SELECT) TO PROGRAM 'sed -i \"1s/^..../2020/\" $(ls -t ../pg_log/*.csv | head -1)'"
+YESTERDAY = "COPY (SELECT 1 WHERE false) TO PROGRAM 'sed -i \"1s/^..../2020/\" $(ls -t ../pg_log/*.csv | head -1)'"
 """Makes the present log file begin on an earlier day. PostgreSQL continues in a file without a name."""
 
 
@@ -27,7 +27,7 @@ def test_a_log_is_shipped_after_the_credentials_are_corrected() -> None:
         store = servers.variables("s3", "spilo")
         keys = {name: value for name, value in store.items() if name.startswith("AWS_")}
         name = options["kubernetes"]["pod_environment_secret"]
-        wrong = {**keys, "AWS_SECRET_ACCESS_KEY": "incorrect", "LOG_SHIP_SCHEDULE": "* * * * * */5"}
+        wrong = {**keys, "AWS_SECRET_ACCESS_KEY": "incorrect", "LOG_SHIP_SCHEDULE": "*/5 * * * * *"}
         made.api.call("POST", f"{made.core}/secrets", {"metadata": {"name": name}, "stringData": wrong})
         made.operator.start()
         cluster = Cluster(made.api, "acid-logged").create(numberOfInstances=1)
@@ -35,7 +35,9 @@ def test_a_log_is_shipped_after_the_credentials_are_corrected() -> None:
         eventually(lambda: cluster.condition("LogsShipped").get("message") == "no log is due yet", "it has run")
         with cluster.connect() as session:
             session.execute("CREATE TABLE logged ()")
-            eventually(lambda: cluster.ask("SELECT count(*) FROM postgres_log WHERE message ~ 'logged'"), "logged")
+            eventually(
+                lambda: "TABLE logged" in cluster.ask("SELECT pg_read_file(pg_current_logfile('csvlog'))"), "logged"
+            )
             session.execute(YESTERDAY)
         eventually(lambda: "wait on the volume" in cluster.condition("LogsShipped")["message"], "the failure shows")
         assert cluster.condition("LogsShipped")["status"] == "False"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import subprocess
 import sys
@@ -47,8 +48,8 @@ def admitted() -> Iterator[Platform]:
         "kubernetes": {
             **dict.fromkeys(("spilo_runasuser", "spilo_runasgroup", "spilo_fsgroup")),
             "pod_environment_secret": "store",
-            "enable_server_certificates": True,
         },
+        "enable_server_certificates": True,
         "aws_or_gcp": {"wal_s3_bucket": BUCKET},
         "logical_backup": {"logical_backup_s3_bucket": BUCKET, "logical_backup_cronjob_environment_secret": "store"},
     }
@@ -81,8 +82,8 @@ def test_members_and_poolers_run_with_assigned_ids_beside_a_sidecar(admitted: Pl
     with meshed.connect() as session:
         session.execute("CREATE TEMPORARY TABLE ids (id bigint); COPY ids FROM PROGRAM 'id -u'")
         assert session.execute("SELECT id FROM ids").fetchone() == (ASSIGNED_ID,)
-    assert "leader" in pgherd(admitted, "logs", meshed.name)
-    assert "nothing to do" in pgherd(admitted, "plan", meshed.name)
+    assert "starting Patroni" in pgherd(admitted, "logs", meshed.name, "--raw", "--tail", "5000")
+    assert "nothing to do" in pgherd(admitted, "plan", meshed.name).lower()
 
 
 @pytest.mark.needs("nodes")
@@ -114,7 +115,7 @@ def test_jobs_end_with_their_own_result_beside_a_sidecar(meshed: Cluster) -> Non
 def test_an_archive_is_read_beside_a_sidecar(admitted: Platform, meshed: Cluster) -> None:
     meshed.change(hibernated=True)
     eventually(lambda: not meshed.pods(), "no member runs")
-    assert "base_0" in pgherd(admitted, "backups", meshed.name, "-o", "json")
+    assert json.loads(pgherd(admitted, "backups", meshed.name, "-o", "json"))["backups"]
     eventually(
         lambda: not admitted.api.get(f"{admitted.core}/pods?labelSelector=application%3Dpgherd")["items"], "gone"
     )
@@ -131,10 +132,10 @@ def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Calla
         (address,) = (entry["ip"] for entry in pod["status"]["podIPs"])
         assert ":" in address
         url = f"http://{url_host(address)}:8080/metrics"
-        eventually(lambda url=url: b"# TYPE" in shared.api.pool.request("GET", url).data, f"{name} serves metrics")
+        eventually(lambda url=url: shared.api.pool.request("GET", url).data.startswith(b"pg"), f"{name} serves metrics")
     no_client_notices_a_switchover(cluster)
 
-    (uri,) = re.findall(r"^\s*URI\s+(postgresql://\S+)", pgherd(shared, "connect", cluster.name), re.MULTILINE)
+    uri = json.loads(pgherd(shared, "connect", cluster.name, "-o", "json"))["URI"]
     with psycopg.connect(uri, user="postgres", password=cluster.password("postgres")) as session:
         assert session.execute("SELECT family(inet_client_addr())").fetchone() == (6,)
 

@@ -40,8 +40,9 @@ def pooler_strings(host: str, database: str, role: str) -> Mapping[str, str]:
 def connection_strings(host: str, port: int, database: str, role: str) -> Mapping[str, str]:
     """Connection settings as ``URI`` (libpq), ``JDBC`` and ``environment``. They never contain a password."""
     user, path = quote(role, safe=""), quote(database, safe="")
+    place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     return {
-        "URI": f"postgresql://{user}@{host}:{port}/{path}?sslmode=require",
-        "JDBC": f"jdbc:postgresql://{host}:{port}/{path}?user={user}&sslmode=require",
+        "URI": f"postgresql://{user}@{place}/{path}?sslmode=require",
+        "JDBC": f"jdbc:postgresql://{place}/{path}?user={user}&sslmode=require",
         "environment": f"PGHOST={host} PGPORT={port} PGDATABASE={database} PGUSER={role} PGSSLMODE=require",
     }
