@@ -66,6 +66,12 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - pods/status
+  verbs:
+  - patch
+- apiGroups:
+  - ''
+  resources:
   - pods/exec
   verbs:
   - get
@@ -180,12 +186,6 @@ rules:
   verbs:
   - list
   - watch
-- apiGroups:
-  - ''
-  resources:
-  - pods/status
-  verbs:
-  - patch
 - apiGroups:
   - ''
   resources:

@@ -35,6 +35,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [""]
   resources: [pods/resize]
   verbs: [patch]
+# To mark the pods of a silent node as not ready, and to end a finished Job's pod that a sidecar keeps running.
+- apiGroups: [""]
+  resources: [pods/status]
+  verbs: [patch]
 {{- if .Values.rbac.exec }}
 # For major upgrades, manual backups, and resetting the superuser's password after its Secret was lost or changed.
 # A WebSocket needs get. Kubernetes 1.35 and later also require create.
@@ -105,9 +109,6 @@ and patch. Caching it needs list and watch.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list, watch]
-- apiGroups: [""]
-  resources: [pods/status]
-  verbs: [patch]
 # To move primaries off nodes that are being drained.
 - apiGroups: [""]
   resources: [nodes]
