@@ -205,3 +205,34 @@ def test_a_cluster_keeps_its_store_until_it_has_one_member(place: Platform, etcd
             assert writer.lost() == set()
         assert sampler.two_primaries() == []
         assert not leaders(etcd, cluster)
+
+
+@pytest.mark.long
+def test_the_hosts_of_another_etcd_cost_one_replica_until_they_are_reverted(place: Platform, etcd: Etcd) -> None:
+    cluster = Cluster(place.api, "acid-astray")
+    with etcd_server(place.own_address) as other, deleted_afterwards(cluster.create()):
+        cluster.wait_settled(members=2)
+        primary, (replica,) = cluster.primary(), cluster.replicas()
+        with Writer(cluster) as writer, Sampler(cluster) as sampler:
+            place.settings(etcd_host=other.host)
+            eventually(lambda: cluster.condition("Degraded")["reason"] == "StoreUnreachable", "the replica refuses")
+            assert replica in cluster.condition("Degraded")["message"]
+            writer.progress()
+            assert (cluster.primary(), leaders(other, cluster)) == (primary, [])
+            place.settings(etcd_host=etcd.host)
+            cluster.wait_settled(members=2)
+            assert writer.lost() == set()
+        assert sampler.two_primaries() == []
+
+
+@pytest.mark.long
+def test_api_version_2(place: Platform) -> None:
+    with etcd_server(place.own_address, v2=True) as etcd:
+        place.configure(etcd_host=etcd.host, etcd_api_version=2, **NO_SECRETS)
+        with deleted_afterwards(Cluster(place.api, "acid-second").create(numberOfInstances=1)) as cluster:
+            cluster.wait_settled(members=1)
+            pods = cluster.uids()
+            place.configure(etcd_api_version=0)
+            place.wait_idle()
+            assert eventually(lambda: cluster.ask("SELECT NOT pg_is_in_recovery()"), "the Service leads to the primary")
+            assert (cluster.settled(), cluster.uids(), etcd.keys()) == (True, pods, {})
