@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.errors import ManifestError
@@ -110,7 +111,7 @@ class Observed:
         """The member that Patroni's leader lock names; empty if there is none."""
         return next((lock.metadata.annotations["leader"] for lock in self.held_locks.values()), "")
 
-    @property
+    @cached_property
     def store(self) -> Store | None:
         """The store that the cluster has; None for a new cluster."""
         if self.statefulset is not None:
