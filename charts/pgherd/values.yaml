@@ -133,7 +133,7 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# -- With null, the replicas prefer different nodes.
+# -- With null, the replicas prefer different nodes, and the standby moves away from the leader when a node returns.
 topologySpreadConstraints: null
 
 webhook:

@@ -10,4 +10,7 @@ LIBPQ = "keepalives_idle=4&keepalives_interval=1&keepalives_count=4&tcp_user_tim
 ``connect_timeout`` is left out, because it would also end a login that waits in the pooler for a new primary.
 """
 JDBC = "connectTimeout=5&socketTimeout=10&tcpKeepAlive=true"
-"""JDBC cannot set the times of TCP, so it limits the wait for each answer. This also limits statements."""
+"""JDBC cannot set the times of TCP, so it limits the wait for each answer. This also limits statements.
+
+The error comes after twice that time, because closing TLS waits as long again.
+"""
