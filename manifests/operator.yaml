@@ -338,9 +338,7 @@ spec:
     spec:
       serviceAccountName: pgherd
       securityContext:
-        runAsGroup: 1000
         runAsNonRoot: true
-        runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
       tolerations:

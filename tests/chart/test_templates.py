@@ -112,8 +112,6 @@ def test_the_operator_is_restricted(helm: Helm) -> None:
     (container,) = pod["containers"]
     assert pod["securityContext"] == {
         "runAsNonRoot": True,
-        "runAsUser": 1000,
-        "runAsGroup": 1000,
         "seccompProfile": {"type": "RuntimeDefault"},
     }
     assert container["securityContext"] == {
