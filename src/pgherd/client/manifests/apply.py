@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pgherd.client.manifests.field_owners import ANNOTATION, Owners, Path, dotted, without
+from pgherd.client.manifests.nulls import without_nulls
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
 from pgherd.facts.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
@@ -34,6 +35,7 @@ async def send(
     PgherdError if the server rejects the manifest, or if the apply would undo another manager's changes.
     """
     ref = resource_of(str(manifest["kind"])).whole().of(manifest)
+    manifest = without_nulls(manifest)
     current = await kube.find(ref)
     if current is None:
         return await _apply(kube, ref, manifest, dry_run=dry_run)
@@ -173,8 +175,8 @@ def without_emptied(manifest: Mapping[str, Any], current: Mapping[str, Any]) -> 
         previous = current.get(key)
         if not isinstance(value, Mapping) or not isinstance(previous, Mapping):
             result[key] = value
-        elif value or not previous:
-            result[key] = without_emptied(value, previous)
+        elif (rest := without_emptied(value, previous)) or not previous:
+            result[key] = rest
     return result
 
 

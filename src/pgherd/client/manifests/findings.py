@@ -22,6 +22,7 @@ from pgherd.api.manifest.size import too_large
 from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX, Document, is_template
+from pgherd.client.manifests.nulls import null_remarks
 from pgherd.client.manifests.sizes import child_faults, object_faults
 from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
@@ -74,7 +75,7 @@ def findings(document: Document, config: OperatorConfiguration | None = None, *,
         (*document.repeated, *_without_templates(result.faults)),
         (
             *document.misread,
-            *(fault for fault in unknown_keys(obj, kind) if fault.path not in named),
+            *(fault for fault in (*unknown_keys(obj, kind), *null_remarks(obj)) if fault.path not in named),
             *result.remarks,
         ),
         () if result.faults else result.notes,
