@@ -56,7 +56,7 @@ def seaweedfs() -> Path:
 class Servers:
     """Starts each server when it is first asked for, and ends them all.
 
-    Without ``host`` they get a loopback address of their own: SeaweedFS listens on a dozen fixed ports.
+    Without ``host`` they get a loopback address of their own.
     """
 
     def __init__(self, host: str = "") -> None:
@@ -112,6 +112,7 @@ class Servers:
         program = seaweedfs()
         options = [f"-dir={folder}", f"-ip={self._host}", f"-ip.bind={self._host}", "-admin.ui=false", "-webdav=false"]
         environment = {**os.environ, **S3_KEYS, "S3_BUCKET": BUCKET, "GOMEMLIMIT": "300MiB", "TMPDIR": str(folder)}
+        options += _own_ports(self._host, port)
         self._run([str(program), "mini", *options, *more, f"-s3.port={port}"], environment)
         address = f"{'https' if more else 'http'}://{url_host(self._host)}:{port}"
         _wait_for_answer(f"{address}/{BUCKET}", self.authority if more else None)
@@ -142,6 +143,16 @@ class Servers:
         log = (self._folder / f"{Path(command[0]).name}.log").open("wb")
         with log:
             self._processes.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
+
+
+def _own_ports(host: str, taken: int) -> list[str]:
+    """Replace SeaweedFS's fixed ports. On real Kubernetes, the stores of all tests have the same address."""
+    names = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "admin") for kind in ("", ".grpc")]
+    ports = {taken}
+    while len(ports) <= len(names) + 1:
+        ports.add(free_port(host))
+    free = (f"-{name}={port}" for name, port in zip([*names, "s3.port.grpc"], ports - {taken}, strict=True))
+    return [*free, "-s3.port.iceberg=0", "-s3.port.lance=0"]
 
 
 def make_certificates(folder: Path, host: str) -> None:
