@@ -49,10 +49,12 @@ async def rows(
 async def json_values(session: Session, pod: str, user: str, queries: Sequence[str], database: str) -> list[bytes]:
     """Run queries that only read, each in its own transaction, and return the JSON that they print, one value each.
 
-    Names resolve only in ``pg_catalog``, and a lock makes a query fail instead of wait. Raises PgherdError.
+    Names resolve only in ``pg_catalog``, and a lock makes a query fail instead of wait. ``user`` is a superuser,
+    which keeps the queries out of the log of slow statements and out of pg_stat_statements. Raises PgherdError.
     """
     settings = (
         "-c search_path=pg_catalog -c statement_timeout=20s -c lock_timeout=1s -c default_transaction_read_only=on"
+        " -c log_min_duration_statement=-1 -c pg_stat_statements.track=none"
     )
     return await json_script(session, pod, (user, database), "".join(f"{query};\n" for query in queries), settings)
 
